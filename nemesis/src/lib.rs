@@ -21,6 +21,7 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod disk_behavior;
 mod executor;
 mod fault_type;
 pub mod faults;
@@ -33,6 +34,7 @@ mod targets;
 mod trigger;
 mod variant;
 
+pub use disk_behavior::DiskBehavior;
 pub use executor::{
     ActiveFault, ActiveFaults, Effect, EndingFault, Executor, FaultEvent, KindSummary, NemesisError, Summary,
 };

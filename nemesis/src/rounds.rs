@@ -9,7 +9,7 @@ use rashomon_core::{NodeId, Rng};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Direction, Event, ExactFault, ExactTargets, Fault, Schedule, ScheduleError, ScheduleOptions, Selection,
+    Direction, Event, ExactFault, ExactTargets, Fault, FaultKind, Schedule, ScheduleError, ScheduleOptions, Selection,
     SelectionError,
 };
 
@@ -93,6 +93,7 @@ pub enum RoundStep {
         node: NodeName,
     },
     Heal,
+    FirstStart,
 }
 
 /// Selects a node when the step is due. A node is *absent* while a fault cuts it off, halts it or removes it, and otherwise
@@ -191,7 +192,9 @@ impl Round {
         }
     }
 
-    /// Waits for an event at a node. At a sync or a hold, the node stays there during the next step.
+    /// Waits for an event at a node. At a sync, a file operation or a hold, the node stays there during the next step.
+    ///
+    /// File operations count from the beginning of the previous step. If that is a clean stop, the node is killed at the operation.
     pub fn await_event(&mut self, event: Event, node: &NodeName, timeout: Delay) {
         self.steps.push(RoundStep::AwaitEvent { event, node: node.clone(), timeout, optional: false });
     }
@@ -236,6 +239,12 @@ impl Round {
         self.steps.push(RoundStep::Heal);
     }
 
+    /// Starts the nodes, which the setup then leaves out. So the next steps can interrupt their very first start. Only picks may
+    /// come before this step.
+    pub fn start_for_first_time(&mut self) {
+        self.steps.push(RoundStep::FirstStart);
+    }
+
     /// One of these nodes, for the step that picks this name. It does not depend on the other steps, which shrinking may remove.
     #[must_use]
     pub fn choose(&self, name: &NodeName, candidates: &[NodeId]) -> Option<NodeId> {
@@ -272,7 +281,7 @@ impl RoundStep {
             | Self::DropMessages { node } => Some(node),
             Self::Inject { node, .. } => node.as_ref(),
             Self::Pick { .. } | Self::SteadyLoad { .. } | Self::AwaitSuccesses { .. } => None,
-            Self::Sleep { .. } | Self::Heal => None,
+            Self::Sleep { .. } | Self::Heal | Self::FirstStart => None,
         }
     }
 
@@ -307,6 +316,14 @@ impl Request {
             Self::Read => "read",
             Self::Write => "write",
         }
+    }
+}
+
+impl FaultName {
+    /// Whether it is `power`, or a variant of it.
+    #[must_use]
+    pub fn is_power_loss(&self) -> bool {
+        self.0.kinds == [FaultKind::Power]
     }
 }
 

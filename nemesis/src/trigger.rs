@@ -1,6 +1,7 @@
 //! Events that a fault can wait for.
 
 use std::fmt;
+use std::num::NonZeroU16;
 use std::str::FromStr;
 
 use rashomon_core::{HoldOptions, HoldSites, Rng};
@@ -10,6 +11,10 @@ use serde::{Deserialize, Serialize};
 const HOLD_DURATIONS_US: [u32; 4] = [30_000, 250_000, 250_000, 500_000];
 /// The files alone are often enough.
 const FILE_HOLD_DURATIONS_US: [u32; 4] = [0, 0, 0, 250_000];
+/// The same for a hold at a counted file operation.
+const HELD_OPERATION_US: u32 = 250_000;
+/// If the user gives no number, a fault waits for one of this many file operations.
+const MAX_RANDOM_OPERATION: u64 = 32;
 
 /// Makes a fault wait, from its time in the schedule on. Its duration counts from the event.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -68,6 +73,15 @@ pub enum Event {
     /// The node has begun its first sync after it has created, renamed, deleted or resized a file. A power loss can then keep the
     /// data without that change, or the other way around.
     MetadataSync,
+    /// The node is about to change or sync a file: `file-operation:3`, `held-file-operation:3`, or `file-operation:1@rename of *.tmp`.
+    FileOperation {
+        /// 1 is its next file operation. In a schedule, each fault has its own if the user has given none.
+        number: Option<NonZeroU16>,
+        /// Whether only one thread waits there at first, so that the others can act on what is not written yet.
+        is_held: bool,
+        /// If set, only operations with this call and this pattern of the file name count.
+        only: Option<String>,
+    },
     /// A sync of the node has just ended.
     AfterSync,
     /// The node has just sent three messages within a millisecond.
@@ -91,7 +105,7 @@ pub enum Event {
 /// The text is not an [`Event`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
+    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, file-operation:N, held-file-operation:N, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
 )]
 pub struct UnknownEvent(String);
 
@@ -115,6 +129,7 @@ impl Event {
             self,
             Self::LargeSync
                 | Self::MetadataSync
+                | Self::FileOperation { .. }
                 | Self::AfterSync
                 | Self::AfterBurst
                 | Self::AfterResponse
@@ -129,8 +144,30 @@ impl Event {
             Self::Hold { sites, seed: None, place, function } => {
                 Self::Hold { sites, seed: Some(rng.next_u64() as u32), place, function }
             }
+            Self::FileOperation { number: None, is_held, only: None } => {
+                let number = NonZeroU16::new(rng.between(1, MAX_RANDOM_OPERATION) as u16);
+                Self::FileOperation { number, is_held, only: None }
+            }
             _ => self.clone(),
         }
+    }
+
+    /// The hold of a `held-file-operation`; `None` for all other events.
+    #[must_use]
+    pub fn hold_at_operation(&self) -> Option<HoldOptions> {
+        let Self::FileOperation { number, is_held: true, .. } = *self else { return None };
+        let seed = number.map_or(0, |number| number.get().into());
+        Some(HoldOptions { sites: HoldSites::File, max_us: HELD_OPERATION_US, seed, place: None, function: None })
+    }
+
+    fn parse_file_operation(text: &str) -> Option<Self> {
+        let (text, only) = text.split_once('@').map_or((text, None), |(text, only)| (text, Some(only.into())));
+        let without_hold = text.strip_prefix("held-");
+        let number = match without_hold.unwrap_or(text).strip_prefix("file-operation")? {
+            "" => None,
+            rest => Some(rest.strip_prefix(':')?.parse().ok()?),
+        };
+        Some(Self::FileOperation { number, is_held: without_hold.is_some(), only })
     }
 
     /// `None` if it is no hold.
@@ -149,7 +186,7 @@ impl Event {
         Some(Self::Hold { sites: HoldSites::named(text)?, seed, place, function })
     }
 
-    /// Completes "when n2 ...".
+    /// Completes "when n2 ...". For a hold or a file operation, its [place](crate::EventSource::place) must follow.
     #[must_use]
     pub fn describe(&self) -> String {
         match self {
@@ -159,10 +196,11 @@ impl Event {
             Self::Sync => "waited for a sync".into(),
             Self::LargeSync => "waited for a sync, with several unsynced pages".into(),
             Self::MetadataSync => "waited for a sync, after a file was created, renamed, deleted or resized".into(),
+            Self::FileOperation { is_held: false, .. } => "was just".into(),
             Self::AfterSync => "had just finished a sync".into(),
             Self::AfterBurst => "had just sent a burst of messages".into(),
             Self::AfterResponse => "had just responded to a client".into(),
-            Self::Hold { .. } => "had a thread held".into(),
+            Self::Hold { .. } | Self::FileOperation { is_held: true, .. } => "had a thread held".into(),
         }
     }
 }
@@ -189,7 +227,10 @@ impl FromStr for Event {
             ("after-burst", _) => Ok(Self::AfterBurst),
             ("after-response", _) => Ok(Self::AfterResponse),
             (_, Some(logged)) if !logged.is_empty() => Ok(Self::Log(logged.into())),
-            _ => Self::parse_hold(text).ok_or_else(|| UnknownEvent(text.into())),
+            _ => {
+                let event = Self::parse_hold(text).or_else(|| Self::parse_file_operation(text));
+                event.ok_or_else(|| UnknownEvent(text.into()))
+            }
         }
     }
 }
@@ -203,6 +244,11 @@ impl fmt::Display for Event {
             Self::Sync => f.write_str("sync"),
             Self::LargeSync => f.write_str("large-sync"),
             Self::MetadataSync => f.write_str("metadata-sync"),
+            Self::FileOperation { number, is_held, only } => {
+                f.write_str(if *is_held { "held-file-operation" } else { "file-operation" })?;
+                number.iter().try_for_each(|number| write!(f, ":{number}"))?;
+                only.iter().try_for_each(|only| write!(f, "@{only}"))
+            }
             Self::AfterSync => f.write_str("after-sync"),
             Self::AfterBurst => f.write_str("after-burst"),
             Self::AfterResponse => f.write_str("after-response"),

@@ -128,6 +128,12 @@ impl Variant {
         Self { kind, name: name.into(), value: None }
     }
 
+    /// Whether it leaves its value open, and `other` is the same variant with any value.
+    #[must_use]
+    pub fn includes(&self, other: &Self) -> bool {
+        self.value.is_none() && self.kind == other.kind && self.name == other.name
+    }
+
     /// The text after `=`.
     pub(crate) fn text(&self) -> Option<&str> {
         self.value.as_deref()
@@ -259,7 +265,7 @@ mod tests {
             ("packet:loss=200%", "packet:loss=200%: use 0.1% to 100%"),
             ("packet:delay=20", "packet:delay=20: use 1us to 10s"),
             ("packet:delay=NaNs", "packet:delay=NaNs: use 1us to 10s"),
-            ("disk:full=1", "disk:full=1: it takes no value"),
+            ("disk:sync-error=1", "disk:sync-error=1: it takes no value"),
             ("disk,disk:full", "disk:full: disk already includes it"),
         ] {
             assert!(parse(text).unwrap_err().starts_with(expected), "{:?}", parse(text));

@@ -43,9 +43,7 @@ fn every_kind_and_event_is_in_some_runs_but_no_file_is_damaged() {
             "hold:block",
             "hold:file",
             "hold:lock",
-            "large-sync",
             "leader-change",
-            "metadata-sync",
             "serving",
             "sync"
         ]
@@ -138,7 +136,7 @@ fn a_relay_run_has_only_some_features() {
 fn random_faults_wait_for_a_limited_time() {
     let plans = plans(&options("redis"));
     let triggers = Vec::from_iter(faults(&plans).filter_map(|entry| entry.when.as_ref()));
-    assert!(triggers.iter().any(|when| when.event == Event::LargeSync));
+    assert!(triggers.iter().any(|when| when.event == Event::Sync));
     assert!(triggers.iter().all(|when| when.timeout_ms.is_some() || when.event == Event::LeaderChange));
 }
 

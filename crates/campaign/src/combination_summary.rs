@@ -6,7 +6,8 @@ use rashomon_report::describe::counted;
 use rashomon_report::statistics::{FaultCounts, OutcomeCounts};
 use rashomon_report::{Failure, KnownKind, LostWrites, Untrusted, Verdict};
 use rashomon_search::{
-    Finding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, ScenarioTotals, SeriesSummary,
+    FaultSites, Finding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord, ScenarioTotals,
+    SeriesSummary,
 };
 use serde::{Deserialize, Serialize};
 
@@ -64,6 +65,9 @@ pub struct CombinationSummary {
     /// In the simulation: the calls, outcomes and errors that no run had.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub never_observed: Vec<String>,
+    /// In virtual time: the file operations at which faults have hit, and those at which none has.
+    #[serde(default, skip_serializing_if = "FaultSites::is_empty")]
+    pub fault_sites: FaultSites,
     /// In virtual time: how much of the code of the servers ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub code: Option<CodeSummary>,
@@ -106,6 +110,7 @@ impl CombinationSummary {
             lost_writes: series.lost_writes(),
             not_tested: series.not_tested(),
             never_observed: series.never_observed(),
+            fault_sites: series.fault_sites(),
             code: records.coverage(combination).map(|coverage| coverage.summary().clone()),
             operations: series.operations,
             faults: series.faults,
@@ -176,6 +181,9 @@ impl CombinationSummary {
         if self.outcome != Outcome::Violation || self.runs.not_run == 0 {
             if !self.never_observed.is_empty() {
                 rows.push(("never seen", self.never_observed.join(", ")));
+            }
+            if !self.fault_sites.is_empty() {
+                rows.push(("files", self.fault_sites.describe()));
             }
             rows.extend(self.code.as_ref().and_then(CodeSummary::unreached).map(|parts| ("never ran", parts)));
         }

@@ -256,7 +256,7 @@ impl Description {
         if let Some(name) = http.custom.keys().find(|name| !self.defines_operation(name)) {
             let known = http.all_requests().map(|(name, _)| name).join(", ");
             return Err(format!(
-                "[http] has the unknown field `{name}`: use headers, status, redirects, {known}, or the name of an operation \
+                "[http] has the unknown field `{name}`: use headers, status, redirects, {known}, snapshots, or the name of an operation \
                  in [workload.NAME.operations]"
             ));
         }
@@ -280,7 +280,7 @@ impl Description {
                     .into(),
             );
         }
-        http.requests().try_for_each(|(_, request)| check_request(request))
+        http.requests().chain(http.snapshot_requests()).try_for_each(|(_, request)| check_request(request))
     }
 }
 

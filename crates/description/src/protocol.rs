@@ -4,7 +4,7 @@ use rashomon_plan::{Client, ClientConfig, HealthProbe, SystemError};
 use rashomon_workloads::WorkloadRef;
 
 use crate::health::NodeProbe;
-use crate::http::HttpClient;
+use crate::http::{HttpClient, SNAPSHOTS, SnapshotClient};
 use crate::lock::{DescribedLocks, LockClient};
 use crate::process::{ClientTools, ProcessClient};
 use crate::template::Target;
@@ -23,6 +23,8 @@ pub struct NativeProtocol {
     pub health_probe: fn(&ClientConfig) -> Result<Box<dyn HealthProbe>, SystemError>,
     /// Whether the client or the health probe reads the setting with this name, in a run of this workload.
     pub reads_setting: fn(&str, WorkloadRef) -> bool,
+    /// Whether each server of this protocol stores strings of any content. Its values then vary in size without a setting.
+    pub stores_strings: bool,
     /// The TOML texts of the built-in systems.
     pub descriptions: &'static [&'static str],
 }
@@ -48,7 +50,12 @@ impl Description {
             Protocol::Process => Box::new(ProcessClient::new(self, tools, config)?),
             Protocol::Http => {
                 let api = self.http.as_deref().ok_or("there is no [http]")?;
-                Box::new(HttpClient::new(api, self.writes_without_model(), config)?)
+                let client = HttpClient::new(api, self.writes_without_model(), config)?;
+                let uses_snapshots = config.settings.get(SNAPSHOTS).is_none_or(|value| value != "false");
+                match api.snapshots.clone().filter(|_| uses_snapshots) {
+                    Some(snapshots) => Box::new(SnapshotClient::new(client, snapshots)),
+                    None => Box::new(client),
+                }
             }
             Protocol::Native(name) => return (NativeProtocol::find(protocols, name)?.client)(config),
         };

@@ -14,6 +14,7 @@ pub(crate) fn catalog() -> Catalog {
         client: |_| Err("no client".into()),
         health_probe: |_| Err("no probe".into()),
         reads_setting: |_, _| false,
+        stores_strings: false,
         descriptions: &["name = 'store'\nprotocol = 'native'\nworkloads = ['set']\nport = 1\ncommand = ['x']"],
     }])
 }

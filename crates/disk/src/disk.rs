@@ -16,7 +16,7 @@ use rashomon_command::FileAccess;
 use rashomon_core::{Rng, Time};
 
 use crate::folder::Folder;
-use crate::model::{Loss, Snapshot};
+use crate::model::{Loss, Rules, Snapshot};
 use crate::outside::{OutsideFiles, OutsideWrites};
 use crate::state::SharedDisk;
 use crate::sync::{SyncDelay, sync_inodes};
@@ -75,14 +75,12 @@ impl Disk {
 
     /// Replaces the failures. A sync only fails once more if `sync_error_once` was off in between.
     pub fn set_failures(&self, failures: Failures) {
-        let mut state = self.shared.lock();
-        if !failures.sync_error_once {
-            state.syncs.has_failed_once = false;
-        }
-        if !failures.full {
-            state.syncs.overwritten.clear();
-        }
-        state.failures = failures;
+        self.shared.lock().set_failures(failures);
+    }
+
+    /// Replaces the rules of ext4. Call it before the first change.
+    pub fn set_rules(&self, rules: Rules) {
+        self.shared.lock().files.set_rules(rules);
     }
 
     /// How many requests were ever delayed or rejected by failures.

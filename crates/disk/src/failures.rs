@@ -13,8 +13,11 @@ pub struct Failures {
     pub sync_error_once: bool,
     /// Appends, syncs, changes of directories and reads of data that the kernel has not cached fail with EIO.
     pub io_error: bool,
-    /// Appends and new files fail with ENOSPC. After a write inside a file, its syncs do, as on NFS.
+    /// Appends and new files fail with ENOSPC. After a write inside a file, its syncs do, as on NFS. If the first append reaches the
+    /// end of a page, it is a short write up to there instead.
     pub full: bool,
+    /// `io_error` and `full` pass by themselves when this many requests have failed. They then spare reads.
+    pub max_errors: Option<u32>,
 }
 
 /// The steps of a power loss. A process can't die while it waits for a sync, and must not learn that the sync has failed.

@@ -7,6 +7,7 @@
 mod allocation;
 mod attributes;
 mod disk;
+mod errors;
 mod extended_attributes;
 mod failures;
 mod folder;

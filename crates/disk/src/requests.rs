@@ -21,11 +21,12 @@ use nix::sys::statvfs::statvfs;
 
 use crate::allocation::fallocate;
 use crate::attributes::{attributes, file_type};
+use crate::errors::Need;
+use crate::extended_attributes;
 use crate::folder::Folder;
 use crate::model::{FileSystem, Inode};
 use crate::state::{SharedDisk, since_epoch};
 use crate::sync::SyncRequest;
-use crate::{Failures, extended_attributes};
 
 /// How long the kernel may cache names and attributes. Only the kernel changes them during a mount.
 const TTL: Duration = Duration::from_secs(3600);
@@ -47,29 +48,6 @@ pub(crate) struct RequestHandler {
     pub(crate) syncs: Sender<SyncRequest>,
 }
 
-/// What a request needs from the disk.
-#[derive(Clone, Copy)]
-enum Need {
-    /// A kernel would have the response in memory.
-    Nothing,
-    /// The request fails if the disk has I/O errors.
-    Access,
-    /// The same for a request that changes a directory, but needs no space.
-    Change,
-    /// The request also fails if the disk is full.
-    Space,
-}
-
-impl Need {
-    fn error(self, failures: Failures) -> Option<Errno> {
-        match self {
-            Self::Access | Self::Change | Self::Space if failures.io_error => Some(Errno::EIO),
-            Self::Space if failures.full => Some(Errno::ENOSPC),
-            _ => None,
-        }
-    }
-}
-
 type Files = FileSystem<Folder>;
 
 impl RequestHandler {
@@ -82,33 +60,19 @@ impl RequestHandler {
         if state.mount_number != self.mount_number {
             return Err(Errno::EIO.into());
         }
-        let Some(error) = need.error(state.failures) else { return serve(&mut state.files) };
-        state.affected_requests += 1;
+        let Some(error) = state.error_for(need) else { return serve(&mut state.files) };
+        state.count_error();
         Err(error.into())
     }
 
     /// Returns the number of bytes that were written.
-    ///
-    /// The kernel has already copied the data into its cached pages, and some versions keep it there after an error. Programs would
-    /// read bytes that no sync can save. So a failing disk accepts the part inside the file, and the next sync reports the error.
     fn serve_write(&self, inode: Inode, offset: u64, data: &[u8]) -> io::Result<usize> {
         let mut state = self.shared.lock();
         if state.mount_number != self.mount_number {
             return Err(Errno::EIO.into());
         }
         state.write_requests += 1;
-        let mut count = data.len();
-        if let Some(error) = Need::Space.error(state.failures) {
-            let inside = state.files.attributes(inode)?.len.saturating_sub(offset);
-            if inside < count as u64 {
-                count = inside as usize;
-                state.affected_requests += 1;
-            }
-            if count == 0 {
-                return Err(error.into());
-            }
-            state.syncs.overwritten.insert(inode);
-        }
+        let count = state.accept_write(inode, offset, data.len() as u64)? as usize;
         state.files.write(inode, offset, &data[..count])?;
         Ok(count)
     }
@@ -333,7 +297,7 @@ impl Filesystem for RequestHandler {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        self.serve_data(reply, Need::Access, |files| files.read(Inode(inode.0), offset, count.into()));
+        self.serve_data(reply, Need::Read, |files| files.read(Inode(inode.0), offset, count.into()));
     }
 
     fn write(
@@ -429,7 +393,7 @@ impl Filesystem for RequestHandler {
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
         let Ok(real) = statvfs(&self.shared.folder.root) else { return reply.error(fuser::Errno::EIO) };
         let mut state = self.shared.lock();
-        let is_full = state.failures.full;
+        let is_full = state.failures().full;
         // A server that watches its free space notices the fault without any write.
         state.affected_requests += u64::from(is_full);
         drop(state);

@@ -5,6 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use rashomon_core::Time;
 
+use crate::errors::ErrorState;
 use crate::folder::Folder;
 use crate::model::FileSystem;
 use crate::sync::SyncState;
@@ -20,12 +21,14 @@ pub(crate) struct SharedDisk {
 #[derive(Debug)]
 pub(crate) struct DiskState {
     pub(crate) files: FileSystem<Folder>,
-    pub(crate) failures: Failures,
+    /// See [`Self::failures`] for those that are in effect.
+    pub(crate) requested_failures: Failures,
+    pub(crate) errors: ErrorState,
     pub(crate) power: Power,
     pub(crate) syncs: SyncState,
     /// Each `open` gets the next number as its handle.
     pub(crate) last_handle: u64,
-    /// The requests that `failures` have delayed or rejected.
+    /// The requests that failures have delayed or rejected.
     pub(crate) affected_requests: u64,
     pub(crate) write_requests: u64,
     /// Increases with each unmount. Late requests of an earlier mount must change nothing.
@@ -38,7 +41,8 @@ impl SharedDisk {
     pub(crate) fn new(folder: Folder, virtual_time: Option<Time>) -> Self {
         let state = DiskState {
             files: FileSystem::new(folder.clone(), virtual_time.unwrap_or_else(real_time)),
-            failures: Failures::default(),
+            requested_failures: Failures::default(),
+            errors: ErrorState::default(),
             power: Power::On,
             syncs: SyncState::default(),
             last_handle: 0,

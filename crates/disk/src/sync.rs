@@ -29,8 +29,6 @@ pub(crate) struct SyncState {
     pub(crate) stall: Option<Duration>,
     pub(crate) delay: Option<SyncDelay>,
     pub(crate) delayed: Vec<DelayedSync>,
-    /// The files with a write that the failing disk has accepted. They can't be synced while it is full.
-    pub(crate) overwritten: BTreeSet<Inode>,
     /// The files whose pages were dropped.
     errors: BTreeMap<Inode, WriteBackError>,
 }
@@ -64,15 +62,15 @@ pub(crate) fn serve_syncs(shared: &SharedDisk, mount_number: u64, queue: &Receiv
         let mut requests = vec![first];
         requests.extend(queue.try_iter());
         let inodes: Vec<Inode> = requests.iter().map(|request| request.inode).collect();
+        // The error may have passed by the end of the sync.
+        let error = if shared.lock().lacks_space_for(&inodes) { fuser::Errno::ENOSPC } else { fuser::Errno::EIO };
         let is_durable = sync_inodes(shared, mount_number, &inodes);
         for request in requests {
             let has_error = shared.lock().take_write_back_error(request.inode, request.handle);
             if is_durable && !has_error {
                 request.reply.ok();
-            } else if shared.lock().lacks_space_for(&inodes) {
-                request.reply.error(fuser::Errno::ENOSPC);
             } else {
-                request.reply.error(fuser::Errno::EIO);
+                request.reply.error(error);
             }
         }
     }
@@ -87,14 +85,16 @@ pub(crate) fn sync_inodes(shared: &SharedDisk, mount_number: u64, inodes: &[Inod
     if let Some(count) = &mut state.syncs.since_serving {
         *count += 1;
     }
-    let failures = state.failures;
+    let failures = state.failures();
     let has_dropped_pages = state.drop_pages_once(inodes);
     let mut pending = Vec::with_capacity(inodes.len());
     for &inode in inodes {
         pending.push(state.files.begin_sync(inode));
     }
     let fails = has_dropped_pages || failures.sync_error || failures.io_error || state.lacks_space_for(inodes);
-    if fails || !failures.slow_sync.is_zero() {
+    if fails {
+        inodes.iter().for_each(|_| state.count_error());
+    } else if !failures.slow_sync.is_zero() {
         state.affected_requests += inodes.len() as u64;
     }
 
@@ -143,7 +143,7 @@ impl DiskState {
     }
 
     fn lacks_space_for(&self, inodes: &[Inode]) -> bool {
-        self.failures.full && inodes.iter().any(|inode| self.syncs.overwritten.contains(inode))
+        self.failures().full && inodes.iter().any(|inode| self.errors.overwritten.contains(inode))
     }
 
     fn finish_or_delay(&mut self, sync: PendingSync) {
@@ -155,7 +155,7 @@ impl DiskState {
 
     /// If one sync is due to fail, drops the pages of the first of these files that has any to write. Returns whether it did.
     fn drop_pages_once(&mut self, inodes: &[Inode]) -> bool {
-        if !self.failures.sync_error_once || self.syncs.has_failed_once {
+        if !self.failures().sync_error_once || self.syncs.has_failed_once {
             return false;
         }
         for &inode in inodes {

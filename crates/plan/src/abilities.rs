@@ -1,6 +1,6 @@
 //! What a system under test can do beyond the five methods of [`System`](crate::System): one small trait per ability.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rashomon_core::NodeId;
 use rashomon_history::{Call, Returned};
-use rashomon_nemesis::{FaultKind, NodeSelector};
+use rashomon_nemesis::{DiskBehavior, FaultKind, NodeSelector};
 use rashomon_server::{BugDescription, LeftOut};
 use rashomon_verdict::{Remark, VerdictFile};
 use rashomon_workloads::{Parameters, WorkloadRef};
@@ -101,6 +101,11 @@ pub trait Configuration {
     /// Further numbers of nodes with which the system promises the same. Runs in virtual time choose among them.
     fn safe_nodes(&self) -> &[u16] {
         &[]
+    }
+
+    /// What the system promises to survive in a power loss, besides the usual losses. Runs in virtual time choose among them.
+    fn disk_behaviors(&self) -> BTreeSet<DiskBehavior> {
+        BTreeSet::new()
     }
 
     /// How large a run is by default.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use rashomon_core::{NodeId, RejectedCall, Time};
 use rashomon_history::{Call, History, Operation};
+use rashomon_nemesis::DiskBehavior;
 use rashomon_verdict::lamport::Lamport;
 use rashomon_verdict::{Goal, Leadership, NodeEvent, PropertyResult, TrustProblem};
 
@@ -85,6 +86,9 @@ pub struct Observations {
     pub exits_and_restarts: Vec<NodeEvent>,
     /// Processes that failed, but are not known to be servers.
     pub failed_helpers: Vec<String>,
+    /// If faults have waited for file operations: one goal for each site that has changed a file.
+    #[serde(default)]
+    pub file_sites: Vec<Goal>,
     /// The options of sockets that had no effect in virtual time, such as `TCP_CORK of nginx`.
     pub ignored_options: Vec<String>,
     /// The system calls that Linux supports, but that virtual time or our disk has rejected.
@@ -99,6 +103,9 @@ pub struct Observations {
     pub bypassed_nodes: Vec<String>,
     /// The nodes that had a damaged file.
     pub damaged_nodes: Vec<DamagedNode>,
+    /// The behaviors of the plan that have changed what a power loss has left.
+    #[serde(default)]
+    pub used_disk_behavior: BTreeSet<DiskBehavior>,
     /// Whether only the first process of each node was watched for crashes.
     pub is_untraced: bool,
     /// What assertions and test commands have shown.

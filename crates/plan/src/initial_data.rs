@@ -74,6 +74,7 @@ impl Plan {
         match self.initial_data {
             InitialData::Empty => None,
             _ if reuse == DataReuse::Never => Some("it needs a description without container images"),
+            _ if self.starts_nodes_in_round() => Some("a round interrupts the first start"),
             _ if self.workload.has_leases() => Some("it does not work with locks"),
             InitialData::Cached if reuse == DataReuse::Promised => None,
             InitialData::Cached => Some("the description needs `cache_first_start = true`"),

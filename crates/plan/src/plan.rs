@@ -1,13 +1,13 @@
 //! One run, as plain data.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use rashomon_core::{KernelBehaviors, NodeId, counted};
 use rashomon_history::Call;
 use rashomon_nemesis::rounds::Round;
-use rashomon_nemesis::{FaultKind, NodeSelector, Schedule, Selection};
+use rashomon_nemesis::{DiskBehavior, FaultKind, NodeSelector, Schedule, Selection};
 use rashomon_workloads::{Generator, Parameters, RequestedConsistency, Role, UnknownWorkload, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -87,6 +87,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// The rare behavior of Linux that the servers get; only in virtual time.
     #[serde(rename = "kernel_behavior", default, skip_serializing_if = "KernelBehaviors::is_empty")]
     pub kernel: KernelBehaviors,
+    /// What the disks of real servers may lose, in addition to what they always do.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub disk_behavior: BTreeSet<DiskBehavior>,
     /// What the wall clock shows at the start; only in virtual time. Without it, that is 2027-01-15 08:00 UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_start: Option<ClockStart>,
@@ -162,6 +165,7 @@ impl SavedPlan {
             script,
             simulation,
             kernel: self.kernel,
+            disk_behavior: self.disk_behavior,
             clock_start: self.clock_start,
             initial_data: self.initial_data,
             spin_loops: self.spin_loops,
@@ -418,6 +422,9 @@ impl Plan {
         }
         if !self.kernel.is_empty() {
             rows.push(("kernel behavior", self.kernel.to_string()));
+        }
+        if !self.disk_behavior.is_empty() && self.needs_disk() {
+            rows.push(("disk behavior", Vec::from_iter(self.disk_behavior.iter().map(ToString::to_string)).join(", ")));
         }
         if !self.settings.is_empty() {
             let settings: Vec<String> = self.settings.iter().map(|(name, value)| format!("{name}={value}")).collect();

@@ -1,11 +1,13 @@
 //! What follows from the [rounds](rashomon_nemesis::rounds) of a plan, and what a run records about them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_core::{HoldSites, NodeId, Time};
 use rashomon_nemesis::faults::partition::Partition;
 use rashomon_nemesis::rounds::{NodeChoice, Round, RoundStep};
-use rashomon_nemesis::{Event, ExactTargets, Fault, FaultKind, NodeGroup, ScheduleError, ScheduleOptions};
+use rashomon_nemesis::{
+    DiskBehavior, Event, ExactTargets, Fault, FaultKind, NodeGroup, ScheduleError, ScheduleOptions,
+};
 use rashomon_workloads::{
     APPEND, APPEND_TXN, BANK, COUNTER, DELETE, MIXED, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WorkloadRef,
 };
@@ -27,6 +29,9 @@ pub struct PlayedRound {
     /// The indexes of the steps whose request did not reach its node, or whose wait was in vain.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub missed_steps: BTreeSet<usize>,
+    /// By step: the file operation that it has waited for, [by name](rashomon_nemesis::EventSource::pinned).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pinned_events: BTreeMap<usize, Event>,
     /// Whether it reached its last step, and missed no [required](Plan::requires) one.
     pub is_complete: bool,
 }
@@ -95,6 +100,12 @@ impl Plan {
             RoundStep::AwaitEvent { event, .. } => Some(event),
             _ => None,
         }))
+    }
+
+    /// Whether a round [starts the nodes](Round::start_for_first_time), instead of the setup.
+    #[must_use]
+    pub fn starts_nodes_in_round(&self) -> bool {
+        self.rounds.first().is_some_and(|round| round.steps.contains(&RoundStep::FirstStart))
     }
 
     /// `None` if the plan has no such step.
@@ -185,6 +196,15 @@ impl Plan {
         STATELESS_WORKLOADS.contains(&self.workload) || self.workload.has_independent_calls()
     }
 
+    fn can_start_nodes_at(&self, step: &RoundStep) -> bool {
+        let behaviors = self.system.abilities().configuration.disk_behaviors();
+        let mut steps = self.rounds.iter().take(1).flat_map(|round| &round.steps);
+        let first = steps.find(|step| !matches!(step, RoundStep::Pick { .. }));
+        let is_first = first.is_some_and(|first| std::ptr::eq(first, step));
+        let is_simulated_node = self.nodes == 1 && self.environment == Environment::VirtualTime;
+        is_first && is_simulated_node && behaviors.contains(&DiskBehavior::UnsyncedFirstStart)
+    }
+
     /// Checks a round that may come from a file.
     ///
     /// # Errors
@@ -197,6 +217,13 @@ impl Plan {
             }
             if matches!(step, RoundStep::Inject { fault, .. } if fault.0.kinds.contains(&FaultKind::Partition)) {
                 return Err("it injects a partition; use the step `gate` instead".into());
+            }
+            if *step == RoundStep::FirstStart && !self.can_start_nodes_at(step) {
+                return Err(
+                    "`first-start` must be the first step of the plan after its picks, and needs --simulate and a single node \
+                            without [[setup]] steps or `durable_first_start`"
+                        .into(),
+                );
             }
             self.fault_of_step(round, step, NodeId(1)).map_err(|error| error.to_string())?;
             let RoundStep::Pick { node, choice } = step else { continue };

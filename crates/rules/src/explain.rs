@@ -128,5 +128,6 @@ pub fn complete_verdict(run: &FinishedRun, file: &mut VerdictFile) {
     let missed = file.goals.iter().filter(|goal| !goal.is_met() && !goal.is_required());
     file.not_tested.extend(goals::not_tested(missed));
     file.remarks = run.plan.system.abilities().guarantees.remarks(run, file);
+    file.remarks.extend(crate::disk_behavior::remarks(run, &file.anomalies));
     file.remarks.extend(crate::rejected_calls::remark(run, &file.anomalies));
 }

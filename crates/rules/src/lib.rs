@@ -8,6 +8,7 @@
 //!
 //! This crate starts no server and reads no file. `docs/reference/guards.md` describes the same rules for users.
 
+mod disk_behavior;
 mod empty_reads;
 mod explain;
 mod goals;
@@ -24,6 +25,6 @@ pub use goals::{advice_for_accepted, min_successes};
 pub use rejected_calls::UNSERVED_TEST;
 pub use run_verdict::{RunVerdict, check_history};
 pub use series::{
-    FaultSets, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, Rank, RunCounts, RunRecord,
-    RunStatus, ScenarioTotals, SeriesSummary,
+    FaultSets, FaultSites, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, Rank, RunCounts,
+    RunRecord, RunStatus, ScenarioTotals, SeriesSummary,
 };

@@ -6,7 +6,7 @@ use std::io;
 use std::net::Ipv4Addr;
 
 use rashomon_core::{HoldOptions, NodeId};
-use rashomon_supervisor::{Breakpoint, Control, HostId, HostStatus, Link};
+use rashomon_supervisor::{Breakpoint, Control, HostId, HostStatus, Link, ReachedOperation};
 
 use crate::addresses::{client_addresses, subnet};
 use crate::{Cause, Disturbance, HostLink, Links, NetNamespace, Node, Sandbox, SandboxError, client_address_for};
@@ -93,13 +93,19 @@ impl Node {
     /// Pauses the node the next time that it gets there, for 250 ms or until the next call.
     pub fn set_breakpoint(&self, breakpoint: Option<Breakpoint>) -> Result<(), SandboxError> {
         let VirtualHost { control, id } = self.namespace().host.ok_or(SandboxError::RealTime)?;
-        self.set_cause(Cause::AwaitedHold, matches!(breakpoint, Some(Breakpoint::Hold(_))));
+        let holds = matches!(breakpoint, Some(Breakpoint::Hold(_) | Breakpoint::FileOperation { hold: Some(_), .. }));
+        self.set_cause(Cause::AwaitedHold, holds);
         control.set_breakpoint(id, breakpoint).map_err(failed)
     }
 
-    /// If the node has reached a [`Breakpoint::Hold`]: how long and where its thread was held.
-    pub fn completed_hold(&self) -> Option<String> {
-        self.namespace().host?.status().completed_hold
+    /// If the node has reached a hold or a file operation: how long and where its thread was stopped.
+    pub fn breakpoint_place(&self) -> Option<String> {
+        self.namespace().host?.status().breakpoint_place
+    }
+
+    /// The file operation at which the node has stopped, if that was its last breakpoint.
+    pub fn reached_operation(&self) -> Option<ReachedOperation> {
+        self.namespace().host?.status().reached_operation
     }
 
     /// Whether the node has reached the last breakpoint.

@@ -44,6 +44,7 @@ fn of_checked(seed: u64, run: &CheckedRun) -> RunRecord {
 fn settings(plan: &Plan) -> BTreeSet<String> {
     let mut settings = BTreeSet::from([format!("workload={}", plan.workload), format!("nodes={}", plan.nodes)]);
     settings.extend(plan.bug.iter().map(|bug| format!("bug={bug}")));
+    settings.extend(plan.disk_behavior.iter().map(|behavior| format!("disk={behavior}")));
     settings.extend(plan.changed_settings().into_iter().map(|(name, value)| format!("{name}={value}")));
     settings
 }

@@ -6,7 +6,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use rashomon_plan::{ClockStart, FinalRead, Plan, Rate, RegressionTest, StepIndex, VariationKind};
+use rashomon_nemesis::Event;
+use rashomon_nemesis::rounds::{Round, RoundStep};
+use rashomon_plan::{ClockStart, FinalRead, Plan, PlayedRound, Rate, RegressionTest, StepIndex, VariationKind};
 use rashomon_report::{Failure, GoalId, KnownKind, Verdict, VerdictFile};
 use rashomon_run::regression_file::{KeptFailure, Overrides, parse};
 use rashomon_run::{Backend, RunError, RunOutcome, Systems};
@@ -101,25 +103,28 @@ impl Keeper<'_> {
     /// # Errors
     /// The plans don't fit the current description.
     pub fn keep(&self, shrunk: &Plan) -> Result<Kept> {
-        let dated = self.with_optional_steps(self.original);
+        let dated = self.with_optional_steps(self.original).0;
         let undated = Plan { clock_start: None, ..dated.clone() };
         let keeper = Keeper { original: &dated, ..*self };
         let original = if keeper.needs_its_date()? { &dated } else { &undated };
-        let shrunk = Plan { clock_start: original.clock_start, ..self.with_optional_steps(shrunk) };
+        let (mut shrunk, played) = self.with_optional_steps(shrunk);
+        shrunk.clock_start = original.clock_start;
+        // The original plan keeps its numbers, for a fix that removes the named operation.
+        pin_file_operations(&mut shrunk.rounds, &played);
         Keeper { original, ..*self }.choose_and_measure(&shrunk)
     }
 
-    /// Repeats the run of a plan with rounds, to learn which steps its failure does not need.
-    fn with_optional_steps(&self, plan: &Plan) -> Plan {
+    /// Repeats the run of a plan with rounds, to learn which steps its failure does not need. Also returns the rounds of that run.
+    fn with_optional_steps(&self, plan: &Plan) -> (Plan, Vec<PlayedRound>) {
         let mut plan = plan.clone();
         if plan.rounds.is_empty() || self.backend.is_stopped() {
-            return plan;
+            return (plan, Vec::new());
         }
         let outcome = self.backend.run(&plan, &self.options.request(plan.seed));
-        if let Some(run) = outcome.checked().filter(|run| has_failure(&run.verdict, &self.failure.signature)) {
-            make_optional(&mut plan, &run.missed_steps);
-        }
-        plan
+        let failed = outcome.checked().filter(|run| has_failure(&run.verdict, &self.failure.signature));
+        let played = failed.map(|run| run.rounds.clone()).unwrap_or_default();
+        make_optional(&mut plan, &played);
+        (plan, played)
     }
 
     /// Whether the failure only comes back at the date of its run, like an overflow in 2038. Other tests use the current date,
@@ -221,7 +226,7 @@ impl Keeper<'_> {
                     let is_reproduced = self.is_reproduced(&ended.plan, &run.verdict);
                     candidate.rate.add(is_reproduced);
                     if is_reproduced {
-                        make_optional(&mut candidate.saved, &run.missed_steps);
+                        make_optional(&mut candidate.saved, &run.rounds);
                     }
                 }
                 RunOutcome::Error(error) => {
@@ -264,10 +269,27 @@ impl Keeper<'_> {
 }
 
 /// A run has had the failure without these steps. If the test required them, it might never pass after the fix.
-fn make_optional(plan: &mut Plan, missed_steps: &[StepIndex]) {
-    for index in missed_steps {
+fn make_optional(plan: &mut Plan, played: &[PlayedRound]) {
+    for index in StepIndex::missed_in(played) {
         if let Some(step) = plan.rounds.get_mut(index.round).and_then(|round| round.steps.get_mut(index.step)) {
             step.make_optional();
+        }
+    }
+}
+
+/// Replaces the numbers of file operations, because an edit that adds a line to a log file would move the crash.
+fn pin_file_operations(rounds: &mut [Round], played: &[PlayedRound]) {
+    for (round, played) in rounds.iter_mut().zip(played) {
+        for (index, step) in round.steps.iter_mut().enumerate() {
+            let RoundStep::AwaitEvent { event: event @ Event::FileOperation { .. }, timeout, .. } = step else {
+                continue;
+            };
+            if let Some(pinned) = played.pinned_events.get(&index) {
+                event.clone_from(pinned);
+            } else if played.missed_steps.contains(&index) {
+                // The fault has come after the last operation.
+                *step = RoundStep::Sleep { time: *timeout };
+            }
         }
     }
 }

@@ -9,14 +9,14 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use rashomon_core::{HoldOptions, Rng};
-use rashomon_disk::model::Loss;
+use rashomon_disk::model::{Loss, Rules};
 use rashomon_disk::{Disk, Failures, OutsideWrites};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::origin::Origin;
 use crate::subnet::Subnet;
-use crate::{NodeMounts, WallClock, sys};
+use crate::{NodeMounts, RunHash, WallClock, sys};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 16;
 
@@ -56,6 +56,15 @@ pub enum Breakpoint {
     BeforeLargeSync,
     /// The first sync after a file on the disk of the host was created, renamed, deleted or resized has begun.
     BeforeMetadataSync,
+    /// A thread is about to change or sync a file. It needs [`Options::counts_file_operations`](crate::Options::counts_file_operations).
+    FileOperation {
+        /// This many such calls pass before.
+        skipped: u16,
+        /// If set, only the calls count whose [kind](ReachedOperation::kind) has this [hash](ReachedOperation::hash_of_kind).
+        only: Option<RunHash>,
+        /// If set, only that thread is paused, as for [`Self::Hold`].
+        hold: Option<HoldOptions>,
+    },
     /// A sync has finished, and the host has not sent anything since.
     AfterSync,
     /// The host has sent three messages within a millisecond.
@@ -64,6 +73,23 @@ pub enum Breakpoint {
     AfterResponse,
     /// One thread has been held for some time. Only that thread is paused.
     Hold(HoldOptions),
+}
+
+/// The file operation at which a host has stopped.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ReachedOperation {
+    /// The call, and the pattern of the file name: `rename of *.tmp`.
+    pub kind: String,
+    /// 1 if it is the first of its kind since the breakpoint was set.
+    pub number: u16,
+}
+
+impl ReachedOperation {
+    /// For [`Breakpoint::FileOperation`].
+    #[must_use]
+    pub fn hash_of_kind(kind: &str) -> RunHash {
+        RunHash::default().with(kind.as_bytes())
+    }
 }
 
 /// The state of a host, and its counters since the start of the run.
@@ -79,8 +105,10 @@ pub struct HostStatus {
     pub holds: u64,
     /// Whether the last [`Breakpoint`] was reached.
     pub is_at_breakpoint: bool,
-    /// If that is a hold: how long and where, as in `for 20 ms in wal.Save (etcd+0x5f1c20)`.
-    pub completed_hold: Option<String>,
+    /// If that is a hold or a file operation: how long and where, as in `for 20 ms in wal.Save (etcd+0x5f1c20)`.
+    pub breakpoint_place: Option<String>,
+    /// If it is a file operation: which one.
+    pub reached_operation: Option<ReachedOperation>,
     /// The writes that its disk has received.
     pub disk_writes: u64,
     /// The requests that failures of its disk have delayed or rejected.
@@ -140,6 +168,7 @@ pub enum Responses {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the disk explains them")]
 pub enum DiskRequest {
+    SetRules(Rules),
     SetFailures(Failures),
     SetServing(bool),
     SyncAll,
@@ -152,6 +181,7 @@ impl DiskRequest {
     /// Only [`Self::LoseUnsynced`] loses anything.
     pub fn apply(self, disk: &Disk) -> io::Result<Loss> {
         match self {
+            Self::SetRules(rules) => disk.set_rules(rules),
             Self::SetFailures(failures) => disk.set_failures(failures),
             Self::SetServing(is_serving) => disk.set_serving(is_serving),
             Self::SyncAll => disk.sync_all(),

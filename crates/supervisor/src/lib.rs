@@ -34,7 +34,9 @@ mod sys;
 mod trace;
 mod wall_clock;
 
-pub use control::{Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, Responses, Traffic};
+pub use control::{
+    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, ReachedOperation, Responses, Traffic,
+};
 pub use engine::{CrashSite, supervise};
 pub use isolation::{Core, PrivateFiles};
 pub use machine::Machine;
@@ -42,7 +44,7 @@ pub use node_files::{NodeFiles, NodeMounts};
 pub use options::{Branch, Options};
 pub use origin::Origin;
 pub use rejections::Rejections;
-pub use report::{Ending, HeldThread, Report, SupervisorError};
+pub use report::{Ending, HeldThread, Report, SiteCounts, SupervisorError};
 pub use site::CodeSite;
 pub use trace::{RunHash, Trace};
 pub use wall_clock::WallClock;

@@ -1,5 +1,6 @@
 //! What a run leaves behind. Times count from [`Control::start_clock`](crate::Control::start_clock).
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -37,12 +38,24 @@ pub struct Report {
     pub has_cpuid_faults: bool,
     /// In the order in which they began.
     pub holds: Vec<HeldThread>,
+    /// The calls that have changed or synced files, by site: `fsync of *.wal after write`. Empty without
+    /// [`Options::counts_file_operations`](crate::Options::counts_file_operations).
+    pub file_sites: BTreeMap<String, SiteCounts>,
     /// The blocks that ran, without those of [`Options::coverage`](crate::Options::coverage); empty without that option.
     pub coverage: Coverage,
     /// Whether any program had breakpoints for coverage or holds.
     pub has_probes: bool,
     /// Why files of servers could get none, as in `server has no table of its functions`.
     pub unreadable_code: Vec<String>,
+}
+
+/// See [`Report::file_sites`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct SiteCounts {
+    /// On all hosts together.
+    pub calls: u64,
+    /// The calls before which a [breakpoint](crate::Breakpoint) has stopped the thread.
+    pub stops: u64,
 }
 
 /// A thread that did not run for some time, while the others of its host did.

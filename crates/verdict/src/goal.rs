@@ -89,6 +89,8 @@ pub enum GoalId {
     LeaderHit(FaultKind),
     /// Faults of this kind that hit all nodes at once.
     AllNodesHit(FaultKind),
+    /// Faults that hit just before a file operation at this site, of its calls: `fsync of *.wal after write`.
+    FileSite(String),
     /// Runs without this gap. The detail describes it.
     Gap(Gap),
     /// Runs that had this workload, setting, call or error: `workload set`, `cas with info`.
@@ -261,6 +263,7 @@ impl fmt::Display for GoalId {
             Self::NodeHit(kind, node) => write!(f, "{kind} faults on {node}"),
             Self::LeaderHit(kind) => write!(f, "{kind} faults on the leader"),
             Self::AllNodesHit(kind) => write!(f, "{kind} faults on all nodes"),
+            Self::FileSite(site) => write!(f, "faults before {site}"),
             Self::Gap(_) => f.write_str("runs without a gap"),
             Self::Observed(name) => write!(f, "runs with {name}"),
         }

@@ -49,7 +49,7 @@ fn at(numbers: &[u16]) -> NodeSelector {
 }
 
 fn disk(numbers: &[u16], failure: DiskFailure) -> Fault {
-    Fault::Disk(Disk { nodes: at(numbers), failure })
+    Fault::Disk(Disk::new(at(numbers), failure))
 }
 
 fn clock(number: u16, ahead_ms: i32, rate_ppm: i32) -> Fault {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use rashomon_core::{Deck, NodeId, Rng, list_nodes};
+use rashomon_core::{Deck, NodeId, Rng, counted, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::targets::random_node;
@@ -45,14 +45,16 @@ pub(super) const INFO: FaultInfo = FaultInfo {
             "one sync fails, and later ones skip its data; at the end the node loses power",
             |nodes, _, _| disk(nodes, DiskFailure::SyncErrorOnce),
         ),
-        VariantInfo::plain(
+        errors(
             "io-error",
-            "reads, writes and syncs fail with EIO; at the end the node restarts",
-            |nodes, _, _| disk(nodes, DiskFailure::IoError),
+            "reads, writes and syncs fail with EIO, often only a few; at the end the node restarts",
+            |nodes, variant, rng| failing(nodes, DiskFailure::IoError, variant, rng),
         ),
-        VariantInfo::plain("full", "writes fail with ENOSPC; at the end the node restarts", |nodes, _, _| {
-            disk(nodes, DiskFailure::Full)
-        }),
+        errors(
+            "full",
+            "a write is cut short, and later ones fail with ENOSPC, often only a few; at the end the node restarts",
+            |nodes, variant, rng| failing(nodes, DiskFailure::Full, variant, rng),
+        ),
         damage("bit-flip", "one bit of a file changes while the node is down", |nodes, variant, _| {
             damaged(nodes, variant, DamageKind::BitFlip)
         }),
@@ -77,6 +79,10 @@ pub(super) const INFO: FaultInfo = FaultInfo {
 /// A process can't be killed or paused while it waits for a sync.
 const SYNC_DELAY: Amount =
     Amount { name: "DURATION", units: MICROSECONDS, range: 1..=4_000_000, expected: "1us to 4s" };
+const ERROR_COUNT: Amount =
+    Amount { name: "COUNT", units: &[("", 1.0)], range: 1..=1_000_000, expected: "1 to 1000000" };
+/// Many bugs in error handling only show in the writes that follow the error, so half of the errors pass.
+const MAX_ERRORS: [Option<u32>; 6] = [None, None, None, Some(1), Some(2), Some(3)];
 /// The smallest cluster in which a majority remains without one node.
 const NODES_TO_FLIP: u16 = 3;
 
@@ -89,6 +95,9 @@ pub struct Disk {
     /// The kind of disturbance.
     #[serde(rename = "trouble")]
     pub failure: DiskFailure,
+    /// A full or failing real disk works again when this many requests have failed. The server keeps running until the end of the fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_errors: Option<u32>,
 }
 
 /// A disturbance of a disk.
@@ -154,6 +163,8 @@ pub struct DiskState {
     pub full: bool,
     /// Every request fails.
     pub io_error: bool,
+    /// See [`Disk::max_errors`].
+    pub max_errors: Option<u32>,
 }
 
 const fn damage(
@@ -164,15 +175,41 @@ const fn damage(
     VariantInfo { name, description, parameter: Parameter::Pattern, default_from_nodes: NODES_TO_FLIP, build }
 }
 
+const fn errors(
+    name: &'static str,
+    description: &'static str,
+    build: fn(NodeSelector, &Variant, &mut Rng) -> Fault,
+) -> VariantInfo {
+    VariantInfo { parameter: Parameter::Amount(&ERROR_COUNT), ..VariantInfo::plain(name, description, build) }
+}
+
+fn failing(nodes: NodeSelector, failure: DiskFailure, variant: &Variant, rng: &mut Rng) -> Fault {
+    let max_errors = variant.amount().map(i32::unsigned_abs).or_else(|| rng.pick(&MAX_ERRORS));
+    Fault::Disk(Disk { nodes, failure, max_errors })
+}
+
 fn damaged(nodes: NodeSelector, variant: &Variant, kind: DamageKind) -> Fault {
     disk(nodes, DiskFailure::Damage(Damage { kind, files: variant.text().map(Into::into) }))
 }
 
 fn disk(nodes: NodeSelector, failure: DiskFailure) -> Fault {
-    Fault::Disk(Disk { nodes, failure })
+    Fault::Disk(Disk::new(nodes, failure))
 }
 
 impl Disk {
+    /// A fault that lasts until its end.
+    #[must_use]
+    pub fn new(nodes: NodeSelector, failure: DiskFailure) -> Self {
+        Self { nodes, failure, max_errors: None }
+    }
+
+    fn describe_failure(&self) -> String {
+        match self.max_errors {
+            Some(count) => format!("{}, until {} failed", self.failure, counted(count as usize, "request")),
+            None => self.failure.to_string(),
+        }
+    }
+
     /// Whether the nodes lose power at the end of the fault that a history describes with this text.
     #[must_use]
     pub fn ends_with_power_loss(detail: &str) -> bool {
@@ -218,11 +255,11 @@ impl FaultType for Disk {
     }
 
     fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
-        Some(disk(nodes, self.failure.clone()))
+        Some(Fault::Disk(Self { nodes, ..self.clone() }))
     }
 
     fn describe(&self, targets: &Targets) -> String {
-        format!("disk {}: {}", list_nodes(&targets.nodes), self.failure)
+        format!("disk {}: {}", list_nodes(&targets.nodes), self.describe_failure())
     }
 
     fn node_state(&self) -> Option<NodeState> {
@@ -264,6 +301,10 @@ fn states<'a>(faults: impl Iterator<Item = (&'a Disk, &'a Targets)>) -> FaultCom
     for (disk, targets) in faults {
         for node in &targets.nodes {
             let state = states.entry(*node).or_default();
+            if matches!(disk.failure, DiskFailure::Full | DiskFailure::IoError) {
+                // If such faults overlap, their errors last.
+                state.max_errors = disk.max_errors.filter(|_| !state.full && !state.io_error);
+            }
             match disk.failure {
                 DiskFailure::SlowSync { us } => state.slow_sync_us = state.slow_sync_us.max(us),
                 DiskFailure::SyncError => state.sync_error = true,
@@ -291,7 +332,7 @@ fn generator(options: &ScheduleOptions, rng: &mut Rng) -> Box<dyn FaultGenerator
             DiskFailure::SlowSync { us } => DiskFailure::SlowSync { us: (us / rng.pick(&[1, 5, 20, 100])).max(1) },
             // The leader may be a different node each time.
             DiskFailure::BitFlip if targets_leader => DiskFailure::SyncError,
-            failure @ DiskFailure::BitFlip => return Fault::Disk(Disk { nodes: flipped.clone(), failure }),
+            failure @ DiskFailure::BitFlip => return disk(flipped.clone(), failure),
             failure => failure,
         };
         let group = if targets_leader {
@@ -301,7 +342,7 @@ fn generator(options: &ScheduleOptions, rng: &mut Rng) -> Box<dyn FaultGenerator
         } else {
             NodeGroup::One
         };
-        Fault::Disk(Disk { nodes: NodeSelector::random(group, count, rng), failure })
+        disk(NodeSelector::random(group, count, rng), failure)
     })
 }
 
@@ -334,7 +375,7 @@ impl fmt::Display for Damage {
 
 impl fmt::Display for Disk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, {}", self.failure, self.nodes)
+        write!(f, "{}, {}", self.describe_failure(), self.nodes)
     }
 }
 

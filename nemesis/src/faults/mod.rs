@@ -283,12 +283,9 @@ mod tests {
                 Fault::Packet(Packet { links: LinkSelector::All, disturbance: packets }),
                 "packet: all links, delayed 0 to 20 ms",
             ),
+            (Fault::Disk(Disk::new(target(NodeGroup::One, 2), slow)), "disk: syncs 20 ms slower, one node (n2)"),
             (
-                Fault::Disk(Disk { nodes: target(NodeGroup::One, 2), failure: slow }),
-                "disk: syncs 20 ms slower, one node (n2)",
-            ),
-            (
-                Fault::Disk(Disk { nodes: target(NodeGroup::Leader, 2), failure: DiskFailure::SyncError }),
+                Fault::Disk(Disk::new(target(NodeGroup::Leader, 2), DiskFailure::SyncError)),
                 "disk: syncs fail, the leader",
             ),
             (

@@ -48,11 +48,22 @@ pub struct EventSource {
     pub node: NodeId,
     /// For the history, such as `before rename of dump.rdb`.
     pub place: Option<String>,
+    /// For a file operation: an event that hits the same one, even after an edit has added others before it.
+    pub pinned: Option<Event>,
+}
+
+impl EventSource {
+    /// `n2 was just before rename of dump.rdb`
+    #[must_use]
+    pub fn describe(&self, event: &Event) -> String {
+        let place = self.place.as_ref().map(|place| format!(" {place}")).unwrap_or_default();
+        format!("{} {}{place}", self.node, event.describe())
+    }
 }
 
 impl From<NodeId> for EventSource {
     fn from(node: NodeId) -> Self {
-        Self { node, place: None }
+        Self { node, place: None, pinned: None }
     }
 }
 
@@ -277,10 +288,7 @@ impl<'c> Nemesis<'c> {
         let fault = at_source.as_ref().unwrap_or(&entry.fault);
         // That a node serves is nothing special.
         let cause = trigger.filter(|(trigger, _)| trigger.event != Event::Serving);
-        let remark = cause.map(|(trigger, EventSource { node, place })| {
-            let place = place.as_ref().map(|place| format!(" {place}")).unwrap_or_default();
-            format!(", when {node} {}{place}", trigger.event.describe())
-        });
+        let remark = cause.map(|(trigger, source)| format!(", when {}", source.describe(&trigger.event)));
         // A cluster need not accept requests during other faults.
         let may_fail = fault.kind().info().needs_working_cluster && self.executor.has_active_faults();
         let commands = self.executor.start(number, fault, leader_for(fault, leader).await, &remark.unwrap_or_default());
@@ -415,6 +423,7 @@ fn fast_polls_for(event: &Event) -> Duration {
         Event::LeaderChange | Event::Serving | Event::LargeSync | Event::MetadataSync | Event::Hold { .. } => {
             Duration::ZERO
         }
+        Event::FileOperation { .. } => Duration::ZERO,
         Event::Sync | Event::AfterSync | Event::AfterBurst | Event::AfterResponse => FAST_POLLS_FOR,
         Event::Log(_) => Duration::MAX,
     }

@@ -219,7 +219,7 @@ fn bits_flip_on_one_disk_at_most() {
                 .entries
                 .iter()
                 .filter_map(|entry| match &entry.fault {
-                    Fault::Disk(Disk { nodes, failure: DiskFailure::BitFlip }) => Some(nodes.nodes.clone()),
+                    Fault::Disk(Disk { nodes, failure: DiskFailure::BitFlip, .. }) => Some(nodes.nodes.clone()),
                     _ => None,
                 })
                 .flatten()

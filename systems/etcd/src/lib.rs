@@ -44,6 +44,7 @@ pub const PROTOCOL: NativeProtocol = NativeProtocol {
     client,
     health_probe,
     reads_setting: |name, workload| ["reads", "sets"].contains(&name) || (name == "keepalive" && workload.has_leases()),
+    stores_strings: true,
     descriptions: &[include_str!("../etcd.toml")],
 };
 

@@ -42,6 +42,7 @@ pub const PROTOCOL: NativeProtocol = NativeProtocol {
     reads_setting: |name, workload| {
         ["find", "reads", "wait"].contains(&name) || (name == "lock" && workload.has_leases())
     },
+    stores_strings: true,
     descriptions: &[
         include_str!("../redis.toml"),
         include_str!("../redis-sentinel.toml"),

@@ -27,6 +27,7 @@ pub const POSTGRES: NativeProtocol = NativeProtocol {
     client: |config| Ok(Box::new(SqlClient::new(Dialect::Postgres, config)?)),
     health_probe: |config| Ok(Box::new(SqlProbe::new(Dialect::Postgres, config)?)),
     reads_setting: |name, _| settings::NAMES.contains(&name),
+    stores_strings: false,
     descriptions: &[],
     client_library: None,
 };
@@ -37,6 +38,7 @@ pub const MYSQL: NativeProtocol = NativeProtocol {
     client: |config| Ok(Box::new(SqlClient::new(Dialect::Mysql, config)?)),
     health_probe: |config| Ok(Box::new(SqlProbe::new(Dialect::Mysql, config)?)),
     reads_setting: |name, _| settings::NAMES.contains(&name),
+    stores_strings: false,
     descriptions: &[],
     client_library: None,
 };

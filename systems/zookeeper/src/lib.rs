@@ -46,6 +46,7 @@ pub const PROTOCOL: NativeProtocol = NativeProtocol {
     client,
     health_probe,
     reads_setting: |name, workload| name == "reads" || (name == "keepalive" && workload.has_leases()),
+    stores_strings: true,
     descriptions: &[include_str!("../zookeeper.toml")],
 };
 

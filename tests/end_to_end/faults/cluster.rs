@@ -40,7 +40,7 @@ fn a_member_keeps_its_data_if_the_script_for_its_removal_is_unreadable() {
     if !cfg!(target_arch = "x86_64") || !can_install("etcd") || !has(&["curl"]) || !has_fuse() {
         return;
     }
-    let faults = [(1.0, 1.0, "disk:io-error", "target = 'n3'"), (1.5, 1.0, "membership", "target = 'n3'")];
+    let faults = [(1.0, 1.0, "disk:io-error=1000000", "target = 'n3'"), (1.5, 1.0, "membership", "target = 'n3'")];
     let run = scheduled("etcd --simulate --rate 10", &faults);
     assert_ne!(run.verdict()["verdict"], "invalid", "{}", run.output);
     assert!(!run.history().contains("empty disk"), "{}", run.output);
@@ -51,7 +51,7 @@ fn a_removed_member_is_added_when_its_disk_works_again() {
     if !cfg!(target_arch = "x86_64") || !can_install("etcd") || !has(&["curl"]) || !has_fuse() {
         return;
     }
-    let faults = [(6.0, 2.0, "membership", "target = 'n3'"), (7.0, 2.0, "disk:io-error", "target = 'n3'")];
+    let faults = [(6.0, 2.0, "membership", "target = 'n3'"), (7.0, 2.0, "disk:io-error=1000000", "target = 'n3'")];
     let run = scheduled("etcd --simulate --rate 10", &faults);
     assert_ne!(run.verdict()["verdict"], "invalid", "{}", run.output);
     assert!(run.history().contains("n3 was added"), "{}", run.output);

@@ -51,8 +51,8 @@ fn a_server_may_crash_while_its_disk_fails() {
     }
     // Each fault waits until the server is back.
     let when = "when = 'log:clock'";
-    let faults =
-        ["disk:full", "disk:io-error", "disk:sync-error", "disk:slow-sync=200ms"].map(|name| (1.0, 1.5, name, when));
+    let faults = ["disk:full=1000000", "disk:io-error=1000000", "disk:sync-error", "disk:slow-sync=200ms"]
+        .map(|name| (1.0, 1.5, name, when));
     let run = scheduled(&format!("{SERVER} --time-limit 12s"), &faults);
     expect_valid(&run);
     let log = run.read("nodes/n1/node.log");
@@ -63,7 +63,7 @@ fn a_server_may_crash_while_its_disk_fails() {
 #[test]
 fn no_error_of_a_full_disk_is_left_for_the_restarted_server() {
     if has_fuse() {
-        let faults = [(1.0, 1.5, "disk:full", "")];
+        let faults = [(1.0, 1.5, "disk:full=1000000", "")];
         expect_valid(&scheduled(&format!("{SERVER} --set mode=mmap"), &faults));
         // The kernel keeps the pages that it could not write: this is no power loss.
         let unsynced = scheduled(&format!("{SERVER} --set mode=mmap-never"), &faults);
@@ -73,7 +73,10 @@ fn no_error_of_a_full_disk_is_left_for_the_restarted_server() {
 
 #[test]
 fn what_a_server_reads_and_syncs_after_a_disk_error_survives_a_power_loss() {
-    let errors = [("disk:full", "panic: No space left on device"), ("disk:io-error", "panic: Input/output error")];
+    let errors = [
+        ("disk:full=1000000", "panic: No space left on device"),
+        ("disk:io-error=1000000", "panic: Input/output error"),
+    ];
     for (name, error) in errors.into_iter().filter(|_| has_fuse()) {
         let faults = [(0.5, 0.5, name, ""), (2.5, 0.1, "power:unsynced", "")];
         let run = scheduled(&format!("{SERVER} --simulate --set mode=overwrite-fsync"), &faults);
@@ -142,7 +145,7 @@ fn damage_that_finds_a_failing_disk_leaves_no_node_paused() {
     if has_fuse() {
         let faults = [
             (1.0, 1.5, "pause", "target = 'n2'"),
-            (1.2, 2.0, "disk:full", "target = 'n1'"),
+            (1.2, 2.0, "disk:full=1000000", "target = 'n1'"),
             (2.0, 1.0, "disk:bit-flip", "target = 'n1 n2'"),
         ];
         let run = scheduled("raft --rate 200", &faults);

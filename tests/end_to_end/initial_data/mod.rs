@@ -72,7 +72,7 @@ fn a_run_is_the_same_with_a_cold_a_warm_and_a_damaged_cache() {
 fn bugs_in_compaction_only_show_with_aged_data() {
     let Some(project) = Project::new() else { return };
     project.test("--set bug=lose").expect_verdict("valid", 0);
-    for (bug, text) in [("lose", "n1 has lost a key"), ("crash", "a server crashed")] {
+    for (bug, text) in [("lose", "n1 has lost a key"), ("crash", "a server crashed"), ("load", "a server crashed")] {
         project.test(&format!("{AGED} --set bug={bug}")).output.expect_printed(1, &[text]);
     }
 }
@@ -82,6 +82,20 @@ fn data_outside_of_the_data_folder_is_not_reported_as_lost() {
     let Some(project) = Project::new() else { return };
     let run = project.test("--initial-data aged:20 --set folder=/tmp");
     run.output.expect_printed(0, &["the nodes started with empty data folders", "/tmp/log"]);
+
+    project.edit("store.toml", r#"["mkdir", "initialized"]"#, r#"["ln", "-s", "/tmp", "link"]"#);
+    let run = project.test("--initial-data aged:20 --set folder=link");
+    run.output.expect_printed(0, &["the nodes started with empty data folders", "symbolic link"]);
+}
+
+#[test]
+fn a_file_of_the_description_stays_deleted() {
+    let Some(project) = Project::new() else { return };
+    let format = "if os.path.exists('color'):\n    os.remove('color')\n    open('log', 'w').close()\nlock = Lock()";
+    project.edit("store.py", "lock = Lock()", format);
+    let run = project.test("--initial-data aged:20");
+    run.expect_verdict("valid", 0);
+    assert_eq!(run.checker("aged data")["verdict"], "valid");
 }
 
 #[test]

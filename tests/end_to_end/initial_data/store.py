@@ -16,6 +16,8 @@ log = open("log", "a+")
 log.seek(0)
 records = [json.loads(line) for line in log]
 table = json.load(open("table")) if os.path.exists("table") else {}
+if bug == "load" and table:
+    os.abort()
 
 
 def compact():

@@ -1,5 +1,6 @@
 //! Scenarios, and the rounds that react to the cluster.
 
+mod aimed_crashes;
 mod kept_rounds;
 mod majority;
 mod pacing;

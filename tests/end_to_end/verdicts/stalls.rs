@@ -20,7 +20,7 @@ const SCHEDULES: [&[Fault]; 7] = [
     &[KILL],
     &[("power:unsynced", 7, 1)],
     &[("stop", 7, 1)],
-    &[("disk:full", 7, 1)],
+    &[("disk:full=1000000", 7, 1)],
     &[("pause", 6, 3), KILL],
     &[("packet:delay=5ms", 0, 9), KILL],
 ];

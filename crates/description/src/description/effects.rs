@@ -100,7 +100,7 @@ impl Description {
             let database = rule.database.as_deref().unwrap_or("the first node");
             lines.extend(rule.query.iter().map(|query| format!("send to {database}: {query}")));
         }
-        let requests = self.http.iter().flat_map(|http| http.requests());
+        let requests = self.http.iter().flat_map(|http| http.requests().chain(http.snapshot_requests()));
         lines.extend(requests.map(|(_, request)| format!("send as a client: {}", request.request)));
         lines.extend(self.passed_names().iter().map(|name| format!("pass your environment variable {name}")));
         // A plan may have changed them.

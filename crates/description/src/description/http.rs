@@ -73,9 +73,24 @@ pub struct HttpApi {
     /// Releases a lock, or permits of a semaphore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<Request>,
+    /// Lets reads also use long-lived snapshots, read transactions or iterators.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub snapshots: Option<SnapshotApi>,
     /// The requests for operations of the user, by their names.
     #[serde(flatten)]
     pub custom: BTreeMap<String, Request>,
+}
+
+/// The requests for views of the data that never change. Their templates have the unique name in `snapshot`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SnapshotApi {
+    /// Creates a snapshot of the current data.
+    pub open: Request,
+    /// Reads `key` from a snapshot. If the server does not have that snapshot, it must reject the request, for example with 410.
+    pub read: Request,
+    /// Releases a snapshot.
+    pub close: Request,
 }
 
 /// One request. `"GET /kv/{{ key }}"` is short for `{ request = "GET /kv/{{ key }}" }`.
@@ -182,6 +197,11 @@ impl HttpApi {
     pub(crate) fn requests(&self) -> impl Iterator<Item = (&str, &Request)> {
         let built_in = self.all_requests().into_iter().filter_map(|(name, request)| Some((name, request.as_ref()?)));
         built_in.chain(self.custom.iter().map(|(name, request)| (name.as_str(), request)))
+    }
+
+    /// The requests of [`Self::snapshots`], with their names.
+    pub(crate) fn snapshot_requests(&self) -> impl Iterator<Item = (&str, &Request)> {
+        self.snapshots.iter().flat_map(|api| [("open", &api.open), ("read", &api.read), ("close", &api.close)])
     }
 
     /// The request for the operation with this name, if the API has one.

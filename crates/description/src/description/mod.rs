@@ -100,6 +100,13 @@ pub struct Description {
     /// Promises that a majority of the nodes accepts writes within `ready_s`, while the other nodes are down or cut off.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub majority_serves: bool,
+    /// Harsher disks than ext4 that the system promises to survive. `--simulate` uses each in some runs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disk_model: Vec<DiskModel>,
+    /// Whether all files of the very first start count as synced, and no crash interrupts that start. That is always so with
+    /// `[[setup]]` steps, a Compose file, or `first_start` in a template.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub durable_first_start: bool,
     /// The faults that make sense for it; all if left out. Those that it defines by commands need not be listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<String>>")]
@@ -235,6 +242,16 @@ pub struct Description {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub(crate) folder: Option<PathBuf>,
+}
+
+/// What a power loss may do, although it can't on ext4 with a common disk.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum DiskModel {
+    /// A new, renamed or deleted name is only durable after a sync of its directory. Until then, such changes survive in any order.
+    Posix,
+    /// An overwritten sector can have a mix of old and new bytes.
+    TornSectors,
 }
 
 impl Description {

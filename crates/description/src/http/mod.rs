@@ -5,6 +5,7 @@
 mod cut_off;
 mod request;
 mod response;
+mod snapshots;
 mod trial;
 mod values;
 
@@ -30,6 +31,7 @@ use cut_off::PossibleResults;
 use request::PreparedRequest;
 pub use response::{RESPONSE_BYTES_MAX, TransportFailure, body};
 use response::{Response, StatusMeaning, listed_meaning};
+pub(crate) use snapshots::{SNAPSHOTS, SnapshotClient};
 pub(crate) use trial::try_requests;
 pub(crate) use values::{example_nodes, of_node};
 
@@ -40,7 +42,7 @@ const ACCEPTED: u16 = 202;
 /// One client of one node.
 pub(crate) struct HttpClient {
     http: reqwest::Client,
-    api: HttpApi,
+    api: Arc<HttpApi>,
     /// The operations of the user that may take effect after their response.
     deferrable: BTreeSet<String>,
     nodes: Arc<[SocketAddr]>,
@@ -71,7 +73,7 @@ impl HttpClient {
     ) -> Result<Self, reqwest::Error> {
         Ok(Self {
             http: http_client(&config.access).build()?,
-            api: api.clone(),
+            api: Arc::new(api.clone()),
             deferrable,
             nodes: Arc::clone(&config.nodes),
             assigned_address: config.nodes[config.assigned_node],
@@ -86,8 +88,14 @@ impl HttpClient {
 
     async fn outcome(&mut self, call: &Call, until: Instant) -> Outcome {
         self.responding_node = None;
-        let Some(request) = self.api.request(call) else { return self.without_request(call, until).await };
-        let ready = match PreparedRequest::new(&self.api, request, call, self.assigned_address, &self.values) {
+        let api = Arc::clone(&self.api);
+        let Some(request) = api.request(call) else { return self.without_request(call, until).await };
+        self.send(request, call, &self.values.clone(), until).await
+    }
+
+    /// `values` are those of the templates, without those of the call.
+    async fn send(&mut self, request: &Request, call: &Call, values: &Value, until: Instant) -> Outcome {
+        let ready = match PreparedRequest::new(&self.api, request, call, self.assigned_address, values) {
             Ok(ready) => ready,
             Err(problem) => {
                 self.is_broken = true;

@@ -177,3 +177,49 @@ async fn a_response_that_may_be_cut_off_has_an_unknown_outcome() {
         }
     }
 }
+
+/// The first outcome that is not `ok`, in 20 reads from a server whose snapshots return these responses in turn.
+async fn failure_with_snapshots(
+    unknown: &'static str,
+    responses: [(&'static str, &'static str); 2],
+) -> Option<Outcome> {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        let mut responses = responses.into_iter().cycle();
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let mut request = vec![0; 4096];
+            let length = stream.read(&mut request).await.unwrap();
+            let (status, body) = match &request[..length] {
+                request if request.starts_with(b"GET /s0/") => (unknown, ""),
+                request if request.starts_with(b"GET /s") => responses.next().unwrap(),
+                _ => ("200 OK", "{\"value\": 1}"),
+            };
+            stream.write_all(response(status, body).as_bytes()).await.unwrap();
+        }
+    });
+    let requests =
+        "open = 'PUT /{{ snapshot }}'\nread = 'GET /{{ snapshot }}/{{ key }}'\nclose = 'DELETE /{{ snapshot }}'";
+    let description = description(&format!("{API}[http.snapshots]\n{requests}"));
+    let mut client = description.client(&[], &Default::default(), &config(&[address])).unwrap();
+    for _ in 0..20 {
+        let outcome = client.call(&Call::Read { key: "r1".into() }, Instant::now() + Duration::from_secs(20)).await;
+        if !matches!(outcome, Outcome::Ok(_)) {
+            return Some(outcome);
+        }
+    }
+    None
+}
+
+#[tokio::test]
+async fn a_snapshot_may_end_but_must_not_change() {
+    const FIRST: (&str, &str) = ("200 OK", "1");
+    assert_eq!(failure_with_snapshots("410 Gone", [FIRST, FIRST]).await, None);
+    assert_eq!(failure_with_snapshots("410 Gone", [FIRST, ("410 Gone", "")]).await, None);
+    assert_eq!(failure_with_snapshots("404 Not Found", [FIRST, ("404 Not Found", "")]).await, None);
+    for (second, change) in [(("404 Not Found", ""), "has lost r1"), (("200 OK", "2"), "has changed its value of r1")] {
+        let outcome = failure_with_snapshots("410 Gone", [FIRST, second]).await.unwrap();
+        assert_eq!(outcome.error_code(), Some(rashomon_history::ErrorCode::FailedAssertion));
+        assert!(outcome.reason().unwrap().ends_with(change), "{outcome:?}");
+    }
+}

@@ -1,14 +1,17 @@
 //! Builds every request of a description for a few calls, so that mistakes are reported before a run.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
+use minijinja::{Value, context};
 use rashomon_history::Call;
 use serde_json::json;
 
 use super::request::PreparedRequest;
+use super::snapshots::command;
 use super::values::{example_nodes, of_node};
 use crate::Description;
-use crate::description::http::HttpApi;
+use crate::description::http::{HttpApi, Request};
 
 /// The requests that must contain the value of the call.
 const WITH_VALUE: [&str; 8] = ["write", "cas", "append", "add", "increment", "enqueue", "txn", "transfer"];
@@ -50,7 +53,23 @@ pub(crate) fn try_requests(
             return Err(format!("http.{name} does not contain {{{{ value }}}}: add it to the path or to the body"));
         }
     }
-    Ok(())
+    api.snapshot_requests().try_for_each(|(name, request)| try_snapshot(api, name, request, nodes[0], &node))
+}
+
+fn try_snapshot(api: &HttpApi, name: &str, request: &Request, address: SocketAddr, node: &Value) -> Result<(), String> {
+    let build = |snapshot: &str, key: &str| {
+        let call = if name == "read" { Call::Read { key: key.into() } } else { command() };
+        let values = context! { snapshot => snapshot, ..node.clone() };
+        let prepared = PreparedRequest::new(api, request, &call, address, &values);
+        prepared.map_err(|problem| format!("in http.snapshots.{name}: {problem}"))
+    };
+    let first = build("s1", "r1")?;
+    let missing = match name {
+        _ if build("s2", "r1")? == first => "snapshot",
+        "read" if build("s1", "r2")? == first => "key",
+        _ => return Ok(()),
+    };
+    Err(format!("http.snapshots.{name} does not contain {{{{ {missing} }}}}: add it to the path or to the body"))
 }
 
 /// Builds the request for an operation of the user. Its value is only known if the table defines it.

@@ -2,16 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::PoisonError;
 
 use rashomon_core::NodeId;
 use rashomon_nemesis::{NodeGroup, NodeSelector};
 use rashomon_plan::{
-    Administration, Cluster, FaultSteps, Host, Plan, SystemError, SystemRef, is_version, split_version,
+    Administration, Cluster, FaultSteps, Host, Plan, Settings, SystemError, SystemRef, is_version, split_version,
 };
+use rashomon_workloads::WorkloadRef;
 
 use super::DescribedSystem;
 use crate::description::Step;
 use crate::template::{NodeValues, Template};
+
+/// The nodes of each custom fault. Each step of a round needs them, and a template may take a new process.
+#[derive(Debug)]
+pub(super) struct CustomTargets {
+    /// The settings, the workload and the number of servers.
+    inputs: (Settings, WorkloadRef, u16),
+    targets: BTreeMap<String, NodeSelector>,
+}
 
 impl Administration for DescribedSystem {
     fn custom_faults(&self) -> Vec<String> {
@@ -23,6 +33,11 @@ impl Administration for DescribedSystem {
     }
 
     fn custom_targets(&self, plan: &Plan) -> Result<BTreeMap<String, NodeSelector>, SystemError> {
+        let inputs = (plan.settings.clone(), plan.workload, plan.layout().servers);
+        let mut last = self.last_targets.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(last) = last.as_ref().filter(|last| last.inputs == inputs) {
+            return Ok(last.targets.clone());
+        }
         let nodes = NodeValues::examples(plan.layout().servers);
         let mut targets = BTreeMap::new();
         for node in &nodes {
@@ -36,6 +51,7 @@ impl Administration for DescribedSystem {
                 selector.nodes.extend(is_target.then_some(NodeId(node.number)));
             }
         }
+        *last = Some(CustomTargets { inputs, targets: targets.clone() });
         Ok(targets)
     }
 

@@ -1,17 +1,40 @@
 //! The settings, sizes, roles and faults that a description allows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_core::NodeId;
-use rashomon_nemesis::FaultKind;
+use rashomon_nemesis::{DiskBehavior, FaultKind};
 use rashomon_plan::{
     Configuration, Environment, Layout, LockSettings, Plan, Setting, SettingKind, Settings, Sizes, TEST_COMMANDS,
-    TestCommands,
+    TestCommands, VALUE_BYTES,
 };
 use rashomon_workloads::{DISCOVERY, WorkloadRef};
 
 use super::{DescribedSystem, LIST_DELAY, test_commands};
-use crate::{Description, Protocol};
+use crate::description::DiskModel;
+use crate::http::SNAPSHOTS;
+use crate::template::variables::words_in_tags;
+use crate::{Description, NativeProtocol, Protocol};
+
+/// Less than a page, and many pages. ZooKeeper rejects a megabyte.
+const SAFE_VALUE_BYTES: [&str; 2] = ["2000", "100000"];
+
+impl DescribedSystem {
+    fn snapshot_switch(&self) -> Option<Setting> {
+        self.description.http.as_ref()?.snapshots.as_ref()?;
+        let setting = Setting::new(SNAPSHOTS, SettingKind::Switch, "true", "whether clients keep snapshots open");
+        Some(Setting { safe: vec!["false".into()], ..setting })
+    }
+
+    /// Only for protocols that are known to allow it. A server of the user may expect numbers, and crash on a string.
+    fn value_size(&self) -> Option<Setting> {
+        let Protocol::Native(name) = &self.description.protocol else { return None };
+        let protocol = NativeProtocol::find(self.protocols, name).ok()?;
+        let about = "the size of the largest values; 0 for plain numbers";
+        let setting = Setting::new(VALUE_BYTES, SettingKind::Integer, "0", about);
+        protocol.stores_strings.then(|| Setting { safe: SAFE_VALUE_BYTES.map(String::from).into(), ..setting })
+    }
+}
 
 impl Configuration for DescribedSystem {
     fn settings(&self) -> Vec<Setting> {
@@ -23,8 +46,9 @@ impl Configuration for DescribedSystem {
                 Setting::new(LIST_DELAY, SettingKind::Duration, "1s", "how long lists of a service may be out of date"),
             ]
         });
+        let of_protocol = self.value_size().into_iter().chain(self.snapshot_switch());
         let mut settings = self.description.declared_settings();
-        for setting in locks.into_iter().chain(discovery.into_iter().flatten()) {
+        for setting in locks.into_iter().chain(discovery.into_iter().flatten()).chain(of_protocol) {
             // A description may declare it with another default.
             if settings.iter().all(|declared| declared.name != setting.name) {
                 settings.push(setting);
@@ -53,6 +77,22 @@ impl Configuration for DescribedSystem {
 
     fn safe_nodes(&self) -> &[u16] {
         &self.description.safe_nodes
+    }
+
+    fn disk_behaviors(&self) -> BTreeSet<DiskBehavior> {
+        let description = &self.description;
+        let mut behaviors = BTreeSet::from_iter(description.disk_model.iter().map(|model| match model {
+            DiskModel::Posix => DiskBehavior::Posix,
+            DiskModel::TornSectors => DiskBehavior::TornSectors,
+        }));
+        // The commands of an administrator or of an image may write files that no server is responsible for.
+        let has_other_writers = !description.setup.is_empty() || description.composed.is_some();
+        // Such a command creates its data only once, however early it is interrupted.
+        let has_first_command = || words_in_tags(description).iter().any(|word| word == "first_start");
+        if !description.durable_first_start && !has_other_writers && !has_first_command() {
+            behaviors.insert(DiskBehavior::UnsyncedFirstStart);
+        }
+        behaviors
     }
 
     fn sizes(&self, workload: WorkloadRef, _settings: &Settings) -> Sizes {

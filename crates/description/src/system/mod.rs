@@ -19,7 +19,7 @@ mod workloads;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use rashomon_command::NodeCommand;
@@ -61,6 +61,7 @@ pub struct DescribedSystem {
     parts: BTreeMap<String, DescribedSystem>,
     /// The names of the settings that only servers read. Finding them is slow, and each plan needs them many times.
     server_settings: OnceLock<Vec<String>>,
+    last_targets: Mutex<Option<administration::CustomTargets>>,
     programs: OnceLock<Programs>,
     client_tools: OnceLock<ClientTools>,
     /// The digests of the images by their names, once they are found.
@@ -102,6 +103,7 @@ impl DescribedSystem {
             is_built_in,
             built_in_folder: None,
             server_settings: OnceLock::new(),
+            last_targets: Mutex::default(),
             programs,
             client_tools,
             digests,

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::{DescribedSystem, LIST_DELAY};
 use crate::description::Probe;
+use crate::http::SNAPSHOTS;
 use crate::template::variables::words_in_tags;
 use crate::{Description, NativeProtocol, Protocol};
 
@@ -45,7 +46,7 @@ impl DescribedSystem {
         match &description.protocol {
             _ if has_programs || workload == TEST_COMMANDS => true,
             Protocol::None | Protocol::Process => true,
-            Protocol::Http => false,
+            Protocol::Http => name == SNAPSHOTS && description.http.iter().any(|api| api.snapshots.is_some()),
             Protocol::Native(protocol) => NativeProtocol::find(self.protocols, protocol)
                 .is_ok_and(|native| (native.reads_setting)(name, workload)),
         }

@@ -4,7 +4,9 @@ use std::io;
 
 use rashomon_core::{Rng, Time};
 
+use super::journal::Transaction;
 use super::node::{Content, file_of};
+use super::tear::{FileLoss, Tear};
 use super::{FileSystem, Inode, Storage};
 
 /// The default of `vm.dirty_expire_centisecs` in Linux, and of the interval at which XFS commits its journal.
@@ -12,6 +14,10 @@ pub const WRITE_BACK_AFTER: Time = Time(30_000_000_000);
 
 /// Write-back visits all dirty files, which is too slow for each request.
 const WRITE_BACK_INTERVAL: Time = Time(1_000_000_000);
+
+/// The share of the torn power losses that keep all names and lengths. Otherwise a long journal would hardly ever survive.
+const WHOLE_JOURNAL_PERCENT: u32 = 30;
+const MIN_LONG_JOURNAL: usize = 3;
 
 /// What a power loss has taken back.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
@@ -22,6 +28,12 @@ pub struct Loss {
     pub files: usize,
     /// Creations, renames and deletions.
     pub directory_changes: usize,
+    /// When the oldest change was made that was not durable; `None` if nothing was lost.
+    pub oldest_change: Option<Time>,
+    /// Whether a sector has a mix of old and new bytes.
+    pub has_torn_sector: bool,
+    /// Whether ext4 might not have left the same names.
+    pub has_posix_names: bool,
 }
 
 /// A sync that has started. When it finishes, so do all others of its file.
@@ -29,6 +41,8 @@ pub struct Loss {
 pub struct PendingSync {
     inode: Inode,
     journal_end: u64,
+    /// No transaction had a higher number when the sync started.
+    last_number: u64,
 }
 
 impl<S: Storage> FileSystem<S> {
@@ -57,7 +71,8 @@ impl<S: Storage> FileSystem<S> {
             file.begin_sync();
         }
         self.number_at_last_sync = self.last_number;
-        PendingSync { inode, journal_end: self.nodes.get(&inode).map_or(0, |node| node.journal_end) }
+        let journal_end = self.nodes.get(&inode).map_or(0, |node| node.journal_end);
+        PendingSync { inode, journal_end, last_number: self.last_number }
     }
 
     /// Lets a sync of a file fail, and drops its pages. Returns `false` if the file has nothing to write.
@@ -80,7 +95,8 @@ impl<S: Storage> FileSystem<S> {
 
     /// Whether the journal has a change that is newer than the start of the last sync. Appends have no record there.
     pub(crate) fn has_new_metadata(&self) -> bool {
-        self.journal.back().is_some_and(|transaction| transaction.number > self.number_at_last_sync)
+        let mut newest = self.journal.back().into_iter().chain(self.unordered.last());
+        newest.any(|transaction| transaction.number > self.number_at_last_sync)
     }
 
     /// Makes durable what the sync covers. Without this call, the next sync covers it.
@@ -93,27 +109,41 @@ impl<S: Storage> FileSystem<S> {
             }
         }
         self.commit_journal(journal_end);
+        self.commit_unordered(|change| change.number <= sync.last_number && change.changes_directory(sync.inode));
     }
 
     /// Loses everything that is not durable, or with `tear` a random part of it: any sectors of overwritten data, the end of
     /// appended data, and the end of the journal. Files are no longer [in use](Self::retain).
     pub fn lose_power(&mut self, mut tear: Option<&mut Rng>) -> io::Result<Loss> {
-        let kept_transactions = match &mut tear {
-            Some(rng) => rng.below(self.journal.len() + 1),
-            None => 0,
-        };
+        let transactions = self.journal.iter().chain(&self.unordered);
+        let oldest_change = transactions.map(|change| change.time).chain(self.dirty.values().copied()).min();
+        // Without a tear, ext4 also loses all changes after its last commit.
+        let is_unordered = |change: &Transaction| tear.is_some() || change.number <= self.committed_until;
+        let has_posix_names = self.unordered.iter().any(is_unordered);
+        let mut kept_transactions = 0;
+        if let Some(rng) = &mut tear {
+            let count = self.journal.len();
+            let keeps_all = count >= MIN_LONG_JOURNAL && rng.chance(WHOLE_JOURNAL_PERCENT);
+            kept_transactions = if keeps_all { count } else { rng.below(count + 1) };
+        }
         let first_lost = self.journal.get(kept_transactions).map_or(u64::MAX, |transaction| transaction.number);
-        let lost = self.journal.range(kept_transactions..);
-        let directory_changes = lost.filter(|transaction| transaction.changes_names()).count();
+        let mut lost = Vec::from(self.journal.split_off(kept_transactions));
+        lost.extend(self.take_lost_unordered(tear.as_deref_mut()));
+        let directory_changes = lost.iter().filter(|transaction| !transaction.name_changes().is_empty()).count();
         let mut loss = Loss { directory_changes, ..Loss::default() };
-        self.recover_journal(kept_transactions);
+        self.recover_journal(lost);
 
+        let tears_sectors = self.rules.tears_sectors;
         for inode in self.inodes() {
             // A file whose name is lost loses all of its data.
             let has_name = self.nodes[&inode].links > 0;
-            let tear = if has_name { tear.as_deref_mut() } else { None };
             if let Ok(file) = file_of(&mut self.nodes, inode) {
-                let bytes = file.lose_unsynced(&mut self.storage, inode, first_lost, tear)?;
+                let mut tear = tear.as_deref_mut().filter(|_| has_name).map(|rng| {
+                    let loss = FileLoss::random(&file.volatile_pages(), rng);
+                    Tear { loss, tears_sectors, has_torn_sector: false, rng }
+                });
+                let bytes = file.lose_unsynced(&mut self.storage, inode, first_lost, tear.as_mut())?;
+                loss.has_torn_sector |= tear.is_some_and(|tear| tear.has_torn_sector);
                 if bytes > 0 {
                     loss.bytes += bytes;
                     loss.files += 1;
@@ -123,7 +153,10 @@ impl<S: Storage> FileSystem<S> {
             self.free_if_unused(inode);
         }
         self.dirty.clear();
-        Ok(loss)
+        if loss == Loss::default() {
+            return Ok(loss);
+        }
+        Ok(Loss { oldest_change, has_posix_names, ..loss })
     }
 
     /// Makes the changes up to this time durable, and later ones of the same files.
@@ -136,5 +169,6 @@ impl<S: Storage> FileSystem<S> {
         if let Some(last_expired) = self.journal.iter().rfind(|transaction| transaction.time <= until) {
             self.commit_journal(last_expired.number);
         }
+        self.commit_unordered(|change| change.time <= until);
     }
 }

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 
-use rashomon_core::Rng;
-
 use super::lengths::{Cause, LengthChange, SurvivingLength};
 use super::pages::{PAGE_BYTES, Pages, page_len, page_offsets, page_start, restore};
+use super::tear::{PageLoss, Tear};
 use super::{Inode, Storage};
 
 /// The chance that a page in a former hole survives a power loss that tears writes.
@@ -174,7 +173,7 @@ impl File {
         storage: &mut impl Storage,
         inode: Inode,
         first_lost: u64,
-        tear: Option<&mut Rng>,
+        tear: Option<&mut Tear<'_>>,
     ) -> io::Result<u64> {
         // A sync that has not finished protects nothing, so all changes are treated alike.
         self.begin_sync();
@@ -221,7 +220,7 @@ impl File {
         inode: Inode,
         changes: &Changes,
         first_lost: u64,
-        mut tear: Option<&mut Rng>,
+        mut tear: Option<&mut Tear<'_>>,
     ) -> io::Result<u64> {
         let SurvivingLength { len, appended_from, old_data_end, lost_truncation } =
             SurvivingLength::choose(changes.old_len, &changes.lengths, first_lost, tear.as_deref_mut());
@@ -237,15 +236,20 @@ impl File {
                 || lost_truncation.is_some_and(|truncated_at| truncated_at < end);
             let is_appended = appended_from < len.min(end);
             let tear_of_sectors = match tear.as_deref_mut().filter(|_| !needs_lost_transaction) {
+                None => None,
                 Some(_) if is_appended => continue,
-                // A block only becomes part of the file when all of it was written.
-                Some(rng) if new_block.is_some() => {
-                    if rng.chance(NEW_BLOCK_KEPT_PERCENT) {
-                        continue;
+                Some(tear) => match tear.loss.of_page(offset) {
+                    PageLoss::Kept => continue,
+                    PageLoss::Lost => None,
+                    // A block only becomes part of the file when all of it was written.
+                    PageLoss::Torn if new_block.is_some() => {
+                        if tear.rng.chance(NEW_BLOCK_KEPT_PERCENT) {
+                            continue;
+                        }
+                        None
                     }
-                    None
-                }
-                rng => rng,
+                    PageLoss::Torn => Some(tear),
+                },
             };
             if new_block.is_some() {
                 self.blocks.remove(&offset);

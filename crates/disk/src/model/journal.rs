@@ -9,11 +9,22 @@ use super::{Entry, FileSystem, Inode, Storage};
 
 /// What a name in a directory refers to.
 #[derive(Debug)]
-pub(super) struct Binding<Name> {
+pub(super) struct Binding<'a> {
     pub(super) directory: Inode,
-    pub(super) name: Name,
+    pub(super) name: &'a OsStr,
     /// `None` if the name does not exist.
     pub(super) inode: Option<Inode>,
+}
+
+/// What a name referred to before and after a transaction.
+#[derive(Debug)]
+pub(super) struct NameChange {
+    pub(super) directory: Inode,
+    pub(super) name: OsString,
+    pub(super) old: Option<Inode>,
+    pub(super) new: Option<Inode>,
+    /// Whether `new` is a directory.
+    pub(super) names_directory: bool,
 }
 
 /// Changes that survive a power loss together or not at all, such as the two names of a rename.
@@ -28,7 +39,7 @@ pub(super) struct Transaction {
 #[derive(Debug)]
 pub(super) enum Undo {
     /// Restore these names.
-    Names(Vec<Binding<OsString>>),
+    Names(Vec<NameChange>),
     ExtendedAttribute {
         inode: Inode,
         name: OsString,
@@ -39,21 +50,17 @@ pub(super) enum Undo {
 }
 
 impl Transaction {
-    pub(super) fn changes_names(&self) -> bool {
-        matches!(self.undo, Undo::Names(_))
-    }
-
-    fn into_replaced_names(self) -> Vec<Binding<OsString>> {
-        if let Undo::Names(replaced) = self.undo { replaced } else { Vec::new() }
+    pub(super) fn name_changes(&self) -> &[NameChange] {
+        if let Undo::Names(changes) = &self.undo { changes } else { &[] }
     }
 }
 
 impl<S: Storage> FileSystem<S> {
     /// Changes names in one transaction.
-    pub(super) fn change_names(&mut self, bindings: &[Binding<&OsStr>]) {
+    pub(super) fn change_names(&mut self, bindings: &[Binding<'_>]) {
         let number = self.next_number();
         let time = self.now;
-        let mut replaced = Vec::new();
+        let mut changes = Vec::new();
         for &Binding { directory, name, inode } in bindings {
             let old_inode = self.set_entry(directory, name, inode);
             self.update_node(directory, |node| node.modified = time);
@@ -67,9 +74,15 @@ impl<S: Storage> FileSystem<S> {
             if let Some(old_inode) = old_inode {
                 self.update_node(old_inode, |node| node.links_in_journal += 1);
             }
-            replaced.push(Binding { directory, name: name.into(), inode: old_inode });
+            let names_directory = inode.is_some_and(|inode| self.entries(inode).is_ok());
+            changes.push(NameChange { directory, name: name.into(), old: old_inode, new: inode, names_directory });
         }
-        self.journal.push_back(Transaction { number, time, undo: Undo::Names(replaced) });
+        let transaction = Transaction { number, time, undo: Undo::Names(changes) };
+        if self.rules.has_posix_directories {
+            self.unordered.push(transaction);
+        } else {
+            self.journal.push_back(transaction);
+        }
     }
 
     /// Adds a transaction, and returns its number.
@@ -79,25 +92,29 @@ impl<S: Storage> FileSystem<S> {
         number
     }
 
-    /// Makes the transactions up to this number durable, and frees the files that they deleted.
+    /// Makes the transactions up to this number durable.
     pub(super) fn commit_journal(&mut self, journal_end: u64) {
+        self.committed_until = self.committed_until.max(journal_end);
         let count = self.journal.partition_point(|transaction| transaction.number <= journal_end);
-        let replaced = self.journal.drain(..count).flat_map(Transaction::into_replaced_names);
-        let unlinked: Vec<Inode> = replaced.filter_map(|binding| binding.inode).collect();
-        for inode in unlinked {
+        let committed = self.journal.drain(..count).collect();
+        self.free_replaced(committed);
+    }
+
+    /// Frees the files that these durable transactions have deleted.
+    pub(super) fn free_replaced(&mut self, committed: Vec<Transaction>) {
+        for inode in committed.iter().flat_map(Transaction::name_changes).filter_map(|change| change.old) {
             self.update_node(inode, |node| node.links_in_journal -= 1);
             self.free_if_unused(inode);
         }
     }
 
-    /// Keeps the first transactions and undoes the others. Frees no file, so that the caller can count the lost bytes.
-    pub(super) fn recover_journal(&mut self, kept_transactions: usize) {
-        let lost = self.journal.split_off(kept_transactions);
+    /// Undoes these transactions, and keeps all others. Frees no file, so that the caller can count the lost bytes.
+    pub(super) fn recover_journal(&mut self, lost: Vec<Transaction>) {
         for transaction in lost.into_iter().rev() {
             match transaction.undo {
-                Undo::Names(replaced) => {
-                    for binding in replaced.into_iter().rev() {
-                        self.set_entry(binding.directory, &binding.name, binding.inode);
+                Undo::Names(changes) => {
+                    for change in changes.into_iter().rev() {
+                        self.set_entry(change.directory, &change.name, change.old);
                     }
                 }
                 Undo::ExtendedAttribute { inode, name, old_value } => {

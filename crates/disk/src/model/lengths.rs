@@ -2,9 +2,8 @@
 
 use std::ops::Range;
 
-use rashomon_core::Rng;
-
 use super::pages::page_offsets;
+use super::tear::Tear;
 
 /// A change of the length that no sync of its file has covered.
 #[derive(Debug)]
@@ -37,7 +36,12 @@ pub(super) struct SurvivingLength {
 
 impl SurvivingLength {
     /// `first_lost` is the number of the first transaction that is lost. Appends only survive with `tear`.
-    pub(super) fn choose(synced_len: u64, changes: &[LengthChange], first_lost: u64, tear: Option<&mut Rng>) -> Self {
+    pub(super) fn choose(
+        synced_len: u64,
+        changes: &[LengthChange],
+        first_lost: u64,
+        tear: Option<&mut Tear<'_>>,
+    ) -> Self {
         let (kept, lost) = changes.split_at(changes.partition_point(|change| change.journal_end < first_lost));
         let mut old_data_end = synced_len;
         let mut candidates = vec![synced_len];
@@ -62,7 +66,7 @@ impl SurvivingLength {
         let appended_from = candidates[0];
         let len = match tear {
             // The model has no copy of bytes that were appended and then truncated.
-            Some(rng) if lost_truncation.is_none() => rng.pick(&candidates),
+            Some(tear) if lost_truncation.is_none() => tear.length(&candidates),
             _ => appended_from,
         };
         Self { len, appended_from, old_data_end, lost_truncation }

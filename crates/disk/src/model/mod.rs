@@ -10,6 +10,8 @@
 //! - Everything becomes durable by itself after [`WRITE_BACK_AFTER`].
 //! - The pages of a failed sync stay readable, but are only written if they change again (Rebello et al., "Can Applications Recover
 //!   from fsync Failures?", ATC 2020, section 3).
+//!
+//! [`Rules`] can weaken them.
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -24,7 +26,10 @@ mod lengths;
 mod lost_data;
 mod node;
 mod pages;
+mod posix;
+mod sectors;
 mod storage;
+mod tear;
 #[cfg(test)]
 mod tests;
 
@@ -43,9 +48,19 @@ use journal::{Transaction, Undo};
 pub use lost_data::Snapshot;
 pub use node::{Attributes, Entry, Inode};
 use node::{Node, file_of};
+pub(crate) use pages::PAGE_BYTES;
 pub use storage::Storage;
 
 const ROOT_MODE: u32 = S_IFDIR | 0o755;
+
+/// What a power loss can do beyond the rules of ext4. By default nothing.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct Rules {
+    /// A new, changed or removed name is only durable after a sync of its directory. Until then, changes survive in any order.
+    pub has_posix_directories: bool,
+    /// An overwritten sector can have any mix of its old and new bytes.
+    pub tears_sectors: bool,
+}
 
 /// Files and directories. Errors are those of POSIX, or of the storage.
 #[derive(Debug)]
@@ -54,6 +69,11 @@ pub struct FileSystem<S> {
     nodes: BTreeMap<Inode, Node>,
     /// The changes of directories and lengths that are not durable, oldest first.
     journal: VecDeque<Transaction>,
+    /// With [`Rules::has_posix_directories`], the changes of directories are here instead.
+    unordered: Vec<Transaction>,
+    rules: Rules,
+    /// The journal is durable up to this number.
+    committed_until: u64,
     /// The files with data that is not durable, and since when.
     dirty: BTreeMap<Inode, Time>,
     now: Time,
@@ -72,11 +92,19 @@ impl<S: Storage> FileSystem<S> {
             storage,
             nodes: BTreeMap::from([(Inode::ROOT, root)]),
             journal: VecDeque::new(),
+            unordered: Vec::new(),
+            rules: Rules::default(),
+            committed_until: 0,
             dirty: BTreeMap::new(),
             now,
             last_number: Inode::ROOT.0,
             number_at_last_sync: Inode::ROOT.0,
         }
+    }
+
+    /// Replaces the rules of ext4. Call it before the first change.
+    pub fn set_rules(&mut self, rules: Rules) {
+        self.rules = rules;
     }
 
     /// All files and directories.

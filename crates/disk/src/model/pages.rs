@@ -4,16 +4,14 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 
-use rashomon_core::Rng;
-
+use super::sectors::surviving_sector;
+use super::tear::Tear;
 use super::{Inode, Storage};
 
 /// The kernel writes back or drops this many bytes together.
-pub(super) const PAGE_BYTES: u64 = 4096;
-/// A disk writes this many bytes completely or not at all.
+pub(crate) const PAGE_BYTES: u64 = 4096;
+/// A disk writes this many bytes completely or not at all, unless the rules let it tear them.
 pub(super) const SECTOR_BYTES: u64 = 512;
-/// The chance that a torn write loses an overwritten sector.
-const SECTOR_LOST_PERCENT: u32 = 50;
 
 /// By offset. Bytes after the end of an entry are zeros.
 pub(super) type Pages = BTreeMap<u64, Vec<u8>>;
@@ -39,7 +37,7 @@ pub(super) fn restore(
     offset: u64,
     mut old_page: Vec<u8>,
     file_len: u64,
-    mut tear: Option<&mut Rng>,
+    mut tear: Option<&mut Tear<'_>>,
 ) -> io::Result<u64> {
     if offset >= file_len {
         return Ok(0);
@@ -55,14 +53,15 @@ pub(super) fn restore(
         if old_sector == new_sector {
             continue;
         }
-        let is_lost = match &mut tear {
-            Some(rng) => rng.chance(SECTOR_LOST_PERCENT),
-            None => true,
+        let sector = match &mut tear {
+            Some(tear) => surviving_sector(old_sector, new_sector, tear.tears_sectors, tear.rng),
+            None => old_sector.to_vec(),
         };
-        if is_lost {
-            changed_bytes += old_sector.iter().zip(new_sector).filter(|(old, new)| old != new).count() as u64;
-            storage.write(inode, offset + index as u64 * SECTOR_BYTES, old_sector)?;
+        if let Some(tear) = &mut tear {
+            tear.has_torn_sector |= sector != old_sector && sector != new_sector;
         }
+        changed_bytes += sector.iter().zip(new_sector).filter(|(left, new)| left != new).count() as u64;
+        storage.write(inode, offset + index as u64 * SECTOR_BYTES, &sector)?;
     }
     Ok(changed_bytes)
 }

@@ -54,7 +54,7 @@ impl FileSystem<Memory> {
         Some(self.read(inode, 0, u64::MAX).unwrap())
     }
 
-    fn paths(&self, directory: Inode, prefix: &str) -> BTreeMap<String, Inode> {
+    pub(super) fn paths(&self, directory: Inode, prefix: &str) -> BTreeMap<String, Inode> {
         let mut paths = BTreeMap::new();
         for (name, entry) in self.entries(directory).into_iter().flatten() {
             let path = format!("{prefix}/{}", name.display());
@@ -78,7 +78,7 @@ fn a_rename_is_durable_after_a_sync_of_the_directory() {
             files.sync(Inode::ROOT);
         }
         let loss = files.lose_power(None).unwrap();
-        assert_eq!(loss, Loss { directory_changes: usize::from(!syncs_directory), ..Loss::default() });
+        assert_eq!((loss.directory_changes, loss.bytes), (usize::from(!syncs_directory), 0));
         assert_eq!(files.get("state").unwrap(), if syncs_directory { b"new" } else { b"old" });
         assert_eq!(files.storage.0.len(), if syncs_directory { 1 } else { 2 }, "the old file is freed");
     }
@@ -275,5 +275,38 @@ fn directories_after_a_power_loss_are_as_at_some_time_since_their_last_sync() {
         let left = files.paths(Inode::ROOT, "");
         assert!(versions.iter().any(|(paths, _)| *paths == left), "seed {seed}");
         assert_eq!(files.nodes.len(), left.len() + 1, "seed {seed}: the rest is freed");
+    }
+}
+
+/// The page contents that 300 power losses leave of an overwrite of `pages` pages of ones with twos.
+fn torn_overwrites(pages: usize, rules: Rules) -> Vec<Vec<u8>> {
+    let after_power_loss = |seed| {
+        let mut files = FileSystem::empty();
+        files.set_rules(rules);
+        let file = files.put("file", &vec![1; pages * 4096]);
+        files.sync_all();
+        files.write(file, 0, &vec![2; pages * 4096]).unwrap();
+        files.lose_power(Some(&mut Rng::from_seed(seed))).unwrap();
+        files.get("file").unwrap()
+    };
+    (0..300).map(after_power_loss).collect()
+}
+
+#[test]
+fn a_large_write_can_lose_or_keep_a_single_page() {
+    let states = torn_overwrites(30, Rules::default());
+    for byte in [1, 2] {
+        let pages_with_byte = |state: &Vec<u8>| state.chunks(4096).filter(|page| page.contains(&byte)).count();
+        assert!(states.iter().any(|state| pages_with_byte(state) == 1), "byte {byte}");
+    }
+}
+
+#[test]
+fn sectors_only_tear_if_the_rules_say_so() {
+    for tears_sectors in [false, true] {
+        let states = torn_overwrites(1, Rules { tears_sectors, ..Rules::default() });
+        let mut sectors = states.iter().flat_map(|state| state.chunks(512));
+        assert_eq!(sectors.any(|sector| sector.contains(&1) && sector.contains(&2)), tears_sectors);
+        assert!(states.iter().flatten().all(|byte| [1, 2].contains(byte)));
     }
 }

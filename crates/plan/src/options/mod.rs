@@ -6,12 +6,12 @@ mod environment;
 mod fault_in_file;
 mod schedule;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use rashomon_core::KernelBehaviors;
-use rashomon_nemesis::{FaultKind, Schedule, ScheduleOptions};
+use rashomon_nemesis::{DiskBehavior, FaultKind, Schedule, ScheduleOptions};
 use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::{
@@ -239,6 +239,7 @@ impl TestOptions {
             script: None,
             simulation: None,
             kernel: self.kernel.clone().unwrap_or_default(),
+            disk_behavior: self.declared_disk_model(),
             clock_start: self.effective_clock_start()?,
             initial_data: self.initial_data.unwrap_or_default(),
             spin_loops: Vec::new(),
@@ -254,5 +255,12 @@ impl TestOptions {
             command: None,
         };
         check::check_plan(self.with_schedule(plan, &sizes, vary)?)
+    }
+
+    /// A run that the seed does not vary has the whole model of the description.
+    fn declared_disk_model(&self) -> BTreeSet<DiskBehavior> {
+        let mut behaviors = self.system.abilities().configuration.disk_behaviors();
+        behaviors.retain(|behavior| behavior.is_beyond_ext4());
+        behaviors
     }
 }

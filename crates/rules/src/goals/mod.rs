@@ -34,6 +34,7 @@ pub(crate) fn of_activity(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Go
         return goals;
     }
     goals.extend_from_slice(&run.observed.programs.goals);
+    goals.extend_from_slice(&run.observed.file_sites);
     goals.extend(faults::of_effects(run, faults));
     goals.extend(rounds::goal(run));
     goals.extend(requests::of_groups(run));

@@ -62,7 +62,9 @@ pub(crate) fn of_survivors(run: &FinishedRun) -> Option<CheckResult> {
 
 /// Whether the workload has ended with requests that may only be slow. Without any success, the speed of the server is unknown.
 fn may_have_backlog(run: &FinishedRun) -> bool {
-    let has_worked = run.operations().iter().any(|operation| operation.outcome.returned().is_some());
+    let has_success = run.operations().iter().any(|operation| operation.outcome.returned().is_some());
+    // After a crash in the first start, a control run shows that requests work otherwise.
+    let has_worked = has_success || run.plan.starts_nodes_in_round();
     run.observed.stalls.iter().filter(|stall| stall.is_ongoing).any(|stall| match stall.excuse {
         Some(StallExcuse::SlowRequests) => true,
         Some(StallExcuse::NeverWorked) => !has_worked,

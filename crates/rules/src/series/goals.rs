@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use rashomon_verdict::describe::counted;
 use rashomon_verdict::{Goal, GoalId, Required};
 
-use super::Occurrences;
 use super::properties::MAX_PROPERTIES;
+use super::{FaultSites, Occurrences};
 use crate::goals::not_tested;
 
 /// See [`Required::AfterSeveralRuns`].
 pub(super) const SEVERAL_RUNS: u64 = 4;
+/// Files with random names could add sites without end.
+const MAX_GOALS_WITH_SITES: usize = 1_000;
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct GoalTotals(BTreeMap<GoalId, Total>);
@@ -28,6 +30,9 @@ impl GoalTotals {
         if !self.0.contains_key(&goal.id) {
             // The table of properties reports such a flood of messages.
             if matches!(goal.id, GoalId::Property(_)) && self.0.len() > 2 * MAX_PROPERTIES {
+                return;
+            }
+            if matches!(goal.id, GoalId::FileSite(_)) && self.0.len() > MAX_GOALS_WITH_SITES {
                 return;
             }
             let empty = Goal { count: 0, attempts: 0, ..goal.clone() };
@@ -48,6 +53,16 @@ impl GoalTotals {
     /// The goals that the runs have missed together.
     pub(super) fn missed(&self) -> impl Iterator<Item = &Goal> {
         self.0.values().map(|total| &total.goal).filter(|goal| !goal.is_met())
+    }
+
+    pub(super) fn fault_sites(&self) -> FaultSites {
+        let mut sites = FaultSites::default();
+        for Total { goal, .. } in self.0.values() {
+            let GoalId::FileSite(site) = &goal.id else { continue };
+            let list = if goal.is_met() { &mut sites.hit } else { &mut sites.missed };
+            list.push(site.clone());
+        }
+        sites
     }
 
     /// One sentence for each missed goal, and for the checks that some runs could not complete.

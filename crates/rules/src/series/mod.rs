@@ -1,5 +1,6 @@
 //! The sum of many runs, and the only rule for their verdict.
 
+mod fault_sites;
 mod finding;
 mod goals;
 mod known;
@@ -18,6 +19,7 @@ use rashomon_verdict::statistics::{FaultCounts, OutcomeCounts};
 use rashomon_verdict::{Goal, GoalId, LostWrites, Required, Untrusted, Verdict};
 use serde::{Deserialize, Serialize};
 
+pub use fault_sites::FaultSites;
 pub use finding::{FaultSets, Finding, Rank};
 use goals::GoalTotals;
 pub use known::{KnownFinding, KnownFindings};
@@ -281,6 +283,12 @@ impl SeriesSummary {
     pub fn never_observed(&self) -> Vec<String> {
         let name = |goal: &Goal| if let GoalId::Observed(name) = &goal.id { Some(name.clone()) } else { None };
         self.goals.missed().filter_map(name).collect()
+    }
+
+    /// The file operations at which faults have hit, and those at which none has.
+    #[must_use]
+    pub fn fault_sites(&self) -> FaultSites {
+        self.goals.fault_sites()
     }
 
     /// The consistency levels and properties that were checked.

@@ -5,7 +5,7 @@ use std::fmt;
 use anyhow::{Result, bail};
 use rashomon_binary::Coverage;
 use rashomon_core::Time;
-use rashomon_plan::{FinishedRun, Plan, StepIndex};
+use rashomon_plan::{FinishedRun, Plan, PlayedRound};
 use rashomon_report::{Verdict, VerdictFile};
 use serde::{Deserialize, Serialize};
 
@@ -43,8 +43,8 @@ pub struct CheckedRun {
     /// Its files, if they are kept.
     #[serde(skip)]
     pub folder: Option<RunFolder>,
-    /// The steps of its rounds that it has [missed](rashomon_plan::PlayedRound::missed_steps).
-    pub missed_steps: Vec<StepIndex>,
+    /// What has happened in its rounds.
+    pub rounds: Vec<PlayedRound>,
     /// `None` if it was checked in another process, as runs in real time are.
     #[serde(skip)]
     pub details: Option<RunDetails>,
@@ -135,7 +135,7 @@ impl CheckedRun {
             holds: Vec::new(),
             file_error: None,
             folder: None,
-            missed_steps: Vec::new(),
+            rounds: Vec::new(),
             details: None,
         }
     }
@@ -143,7 +143,7 @@ impl CheckedRun {
     pub(super) fn new(verdict: VerdictFile, details: RunDetails) -> Self {
         Self {
             clients_started_at: details.run.observed.clients_started_at,
-            missed_steps: StepIndex::missed_in(&details.run.observed.rounds),
+            rounds: details.run.observed.rounds.clone(),
             details: Some(details),
             ..Self::of_verdict(verdict)
         }

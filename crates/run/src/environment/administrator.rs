@@ -1,7 +1,6 @@
 //! What an administrator does with the commands of a description: replace and upgrade nodes, and run custom faults.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::PathBuf;
 
 use crate::clients::system_error;
@@ -11,6 +10,7 @@ use rashomon_plan::{Cluster, Environment, FaultSteps, Host, Plan, SetupCommand};
 use rashomon_sandbox::Sandbox;
 use tokio::runtime::Handle;
 
+use super::data_archive::clear_folder;
 use super::setup::{node_command, prepare_node, run_step};
 
 /// The file beside the log of a node with the output of the commands of faults.
@@ -40,13 +40,7 @@ impl Administrator {
     pub(super) fn erase(&mut self, sandbox: &Sandbox, node: NodeId) -> Result<String> {
         let host = &mut self.hosts[node.index()];
         host.replacements += 1;
-        let delete = |entry: std::io::Result<fs::DirEntry>| {
-            let entry = entry?;
-            if entry.file_type()?.is_dir() { fs::remove_dir_all(entry.path()) } else { fs::remove_file(entry.path()) }
-        };
-        let deleted =
-            fs::read_dir(&host.data).and_then(|entries| Vec::from_iter(entries).into_iter().try_for_each(delete));
-        deleted.with_context(|| format!("deleting the data of {node}"))?;
+        clear_folder(&host.data).with_context(|| format!("deleting the data of {node}"))?;
         let command = self.runtime.block_on(prepare_node(&self.cluster(node), &self.hosts[node.index()], sandbox))?;
         sandbox.node(node)?.sync_all();
         sandbox.node(node)?.set_command(command)?;
@@ -68,6 +62,10 @@ impl Administrator {
         let is_safe =
             self.plan.system.abilities().administration.is_some_and(|administration| administration.is_safe(name));
         is_safe && self.plan.environment == Environment::VirtualTime
+    }
+
+    pub(super) fn has_rounds(&self) -> bool {
+        !self.plan.rounds.is_empty()
     }
 
     pub(super) fn forces_stops(&self) -> bool {

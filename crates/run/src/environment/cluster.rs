@@ -11,7 +11,7 @@ use crate::clients::{ClientPauses, Nodes, Stop, system_error};
 use anyhow::{Context, Result, ensure};
 use rashomon_core::NodeId;
 use rashomon_disk::{Disk, OutsideWrites};
-use rashomon_nemesis::{FaultInjector, FaultKind};
+use rashomon_nemesis::{DiskBehavior, FaultInjector, FaultKind};
 use rashomon_plan::{ClientSource, Cluster, Host, MissedFiles, Plan, SharedState};
 use rashomon_sandbox::{Excuses, Inside, NetNamespace, Node, Sandbox, UnexpectedExit, last_lines};
 
@@ -19,9 +19,10 @@ use super::administrator::Administrator;
 use super::data_archive::DataArchive;
 use super::exits::Exits;
 use super::hosts::{HostDrivers, HostsInjector, access, connect};
-use super::injector::{SandboxInjector, terminate};
+use super::injector::SandboxInjector;
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
 use super::shared_files::share_files;
+use super::shutdown::terminate;
 
 pub(crate) struct RunningCluster {
     nodes: Nodes,
@@ -137,8 +138,10 @@ impl RunningCluster {
                     sandbox.is_traced() || !plan.fault_kinds().contains(&FaultKind::Clock),
                     "the fault clock needs ptrace: remove `trace = false` from the description, or leave out the fault"
                 );
-                // A cluster is installed long before it is used, so nothing of its setup is lost.
-                sandbox.nodes().filter_map(|node| sandbox.node(node).ok()).for_each(Node::sync_all);
+                if !plan.disk_behavior.contains(&DiskBehavior::UnsyncedFirstStart) {
+                    // Most clusters are installed long before they are used, so nothing of the setup is lost.
+                    sandbox.nodes().filter_map(|node| sandbox.node(node).ok()).for_each(Node::sync_all);
+                }
                 let administrator = Some(Administrator::new(plan, hosts, self.nodes.folder.to_path_buf())?);
                 let membership =
                     plan.system.abilities().membership.map(|members| members.connect(&self.nodes.addresses));
@@ -158,6 +161,11 @@ impl RunningCluster {
     /// The nodes that had a damaged file.
     pub(crate) fn damaged_nodes(&self) -> Vec<NodeId> {
         self.sandbox_injector().map(SandboxInjector::damaged_nodes).unwrap_or_default()
+    }
+
+    /// See [`SandboxInjector::used_disk_behavior`].
+    pub(crate) fn used_disk_behavior(&self) -> BTreeSet<DiskBehavior> {
+        self.sandbox_injector().map(SandboxInjector::used_disk_behavior).unwrap_or_default()
     }
 
     /// See [`SandboxInjector::refusals`].
@@ -281,7 +289,13 @@ impl RunningCluster {
         let Servers::Started { sandbox, .. } = &self.servers else { return Ok(()) };
         // A server may exit when it loses another node.
         sandbox.nodes().filter_map(|node| self.node(node)).for_each(Node::expect_exit);
-        Ok(sandbox.at_once(sandbox.nodes(), terminate).map(drop)?)
+        Ok(sandbox.at_once(sandbox.nodes(), |node| terminate(node, false)).map(drop)?)
+    }
+
+    /// Starts all nodes after [`Self::terminate`].
+    pub(crate) fn start_again(&self) -> Result<()> {
+        let Servers::Started { sandbox, .. } = &self.servers else { return Ok(()) };
+        Ok(sandbox.nodes().try_for_each(|node| sandbox.node(node)?.start())?)
     }
 
     /// Stops all nodes that were started.

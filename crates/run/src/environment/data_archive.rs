@@ -7,7 +7,7 @@ use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, Write};
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt, PermissionsExt, symlink};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -70,11 +70,13 @@ struct Extent {
     in_archive: Range<usize>,
 }
 
-/// What happens to a file that the data folder already has.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum ExistingFiles {
-    Keep,
-    Replace,
+/// Deletes all that a data folder contains. The folder itself may be a mount point.
+pub(super) fn clear_folder(folder: &Path) -> io::Result<()> {
+    for entry in Vec::from_iter(fs::read_dir(folder)?) {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() { fs::remove_dir_all(entry.path())? } else { fs::remove_file(entry.path())? }
+    }
+    Ok(())
 }
 
 impl DataArchive {
@@ -114,21 +116,32 @@ impl DataArchive {
         Ok(Some(Self { index, bytes }))
     }
 
+    /// A symbolic link whose target may not be in the archive.
+    pub(crate) fn link_to_outside(&self, folders: &[PathBuf]) -> Option<&Path> {
+        let may_lead_outside = |target: &Path| {
+            let is_below = target.is_relative() || folders.iter().any(|folder| target.starts_with(folder));
+            !is_below || target.components().any(|part| part == Component::ParentDir)
+        };
+        let mut entries = self.index.entries.iter().flatten();
+        let link = entries.find(|entry| matches!(&entry.content, Content::SymbolicLink(to) if may_lead_outside(to)))?;
+        Some(&link.path)
+    }
+
     pub(crate) fn into_aged_keys(self) -> AgedKeys {
         self.index.aged_keys
     }
 
-    /// Writes the files of a node to its data folder.
-    pub(super) fn unpack(&self, node: NodeId, folder: &Path, existing: ExistingFiles) -> Result<()> {
+    /// Writes the files of a node to its data folder, unless that already has them.
+    pub(super) fn unpack(&self, node: NodeId, folder: &Path) -> Result<()> {
         let entries = self.index.entries.get(node.index()).context("the archive lacks this node")?;
         for entry in entries {
-            let unpacked = self.unpack_entry(entry, folder, existing);
+            let unpacked = self.unpack_entry(entry, folder);
             unpacked.with_context(|| format!("writing {}", entry.path.display()))?;
         }
         Ok(())
     }
 
-    fn unpack_entry(&self, entry: &Entry, folder: &Path, existing: ExistingFiles) -> Result<()> {
+    fn unpack_entry(&self, entry: &Entry, folder: &Path) -> Result<()> {
         let path = folder.join(&entry.path);
         let permissions = Permissions::from_mode(entry.mode);
         match &entry.content {
@@ -141,8 +154,7 @@ impl DataArchive {
             Content::File { len, modified, extents } => {
                 let file = match File::create_new(&path) {
                     Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error.into()),
-                    Err(_) if existing == ExistingFiles::Keep => return Ok(()),
-                    Err(_) => File::create(&path)?,
+                    Err(_) => return Ok(()),
                     Ok(file) => file,
                 };
                 self.write_extents(&file, extents, *len)?;

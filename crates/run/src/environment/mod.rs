@@ -11,6 +11,7 @@ mod private_files;
 mod restore;
 mod setup;
 mod shared_files;
+mod shutdown;
 
 pub(crate) use cluster::RunningCluster;
 pub(crate) use data_archive::{AgedKeys, DataArchive};

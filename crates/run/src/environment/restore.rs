@@ -9,7 +9,7 @@ use rashomon_description::STARTED_MARKER;
 use rashomon_plan::{Cluster, Host, InitialData};
 use rashomon_sandbox::Sandbox;
 
-use super::data_archive::{DataArchive, ExistingFiles};
+use super::data_archive::{DataArchive, clear_folder};
 use super::setup::{INIT_LOG, init_steps, node_command, run_step};
 
 pub(super) async fn restore_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox, archive: &DataArchive) -> Result<()> {
@@ -24,11 +24,13 @@ pub(super) async fn restore_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox, arch
 }
 
 fn restore_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox, archive: &DataArchive) -> Result<NodeCommand> {
-    // This writes each `[[file]]` with the settings of this run. Aged data has the same ones, and the server may have edited them.
+    // This writes each `[[file]]` with the settings of this run.
     let command = node_command(cluster, host)?;
-    let has_other_settings = cluster.plan.initial_data == InitialData::Cached;
-    let existing = if has_other_settings { ExistingFiles::Keep } else { ExistingFiles::Replace };
-    archive.unpack(host.node, &host.data, existing)?;
+    if cluster.plan.initial_data != InitialData::Cached {
+        // Aged data has the same settings, and the server may have edited or deleted these files.
+        clear_folder(&host.data)?;
+    }
+    archive.unpack(host.node, &host.data)?;
     fs::write(host.data.with_file_name(STARTED_MARKER), "")?;
     // The files are old, so no power loss can take them.
     sandbox.node(host.node)?.sync_all();

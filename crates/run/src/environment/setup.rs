@@ -12,7 +12,8 @@ use crate::process::{THIS_PROGRAM, program};
 use anyhow::{Context, Result, bail};
 use futures_util::future::try_join_all;
 use rashomon_core::NodeId;
-use rashomon_nemesis::{Event, FaultKind};
+use rashomon_disk::model::Rules;
+use rashomon_nemesis::{DiskBehavior, Event, FaultKind};
 use rashomon_plan::{
     Access, Cluster, Environment, Host, Plan, SetupCommand, StartAction, StartTask, http_client, version_in,
 };
@@ -44,7 +45,15 @@ pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
         _ => false,
     };
     if plan.needs_disk() || plan.awaited_events().any(waits_for_sync) {
-        sandbox.nodes().try_for_each(|node| sandbox.node(node)?.mount_disk())?;
+        let rules = Rules {
+            has_posix_directories: plan.disk_behavior.contains(&DiskBehavior::Posix),
+            tears_sectors: plan.disk_behavior.contains(&DiskBehavior::TornSectors),
+        };
+        for id in sandbox.nodes() {
+            let node = sandbox.node(id)?;
+            node.mount_disk()?;
+            node.disk()?.set_rules(rules);
+        }
     }
     let kinds = plan.fault_kinds();
     if plan.environment == Environment::VirtualTime {
@@ -72,6 +81,7 @@ pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox, archiv
     }
     let mut hosts =
         cluster.hosts.iter().filter(|host| tasks.iter().all(|task| task.action != StartAction::Node(host.node)));
+    let url = url.filter(|_| !cluster.plan.starts_nodes_in_round());
     if let Some((url, first)) = url.and_then(|url| Some((url, hosts.next()?))) {
         start_node(cluster, first, sandbox).await?;
         await_response(&url).await?;
@@ -99,6 +109,12 @@ async fn run_tasks(tasks: &[StartTask], cluster: &Cluster<'_>, sandbox: &Sandbox
 
 async fn start_node(cluster: &Cluster<'_>, host: &Host, sandbox: &Sandbox) -> Result<()> {
     let command = prepare_node(cluster, host, sandbox).await?;
+    let node = sandbox.node(host.node)?;
+    // The configuration and the results of [[init]] steps count as installed long ago.
+    node.sync_all();
+    if cluster.plan.starts_nodes_in_round() {
+        return Ok(node.set_command(command)?);
+    }
     sandbox.launch(host.node, command).with_context(|| format!("starting {}", host.node))
 }
 

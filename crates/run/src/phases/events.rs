@@ -2,12 +2,13 @@
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
+use std::num::NonZeroU16;
 use std::time::{Duration, Instant};
 
 use rashomon_core::{Environment, NodeId};
 use rashomon_disk::Disk;
 use rashomon_nemesis::{Event, EventPoll, EventSource, Targets};
-use rashomon_sandbox::{Breakpoint, Node};
+use rashomon_sandbox::{Breakpoint, Node, ReachedOperation};
 
 use super::Run;
 
@@ -57,6 +58,14 @@ impl Run<'_> {
                 Some(options) => self.watch_for_breakpoint(Breakpoint::Hold(options), nodes),
                 None => Box::new(|| None),
             },
+            Event::FileOperation { number, only, .. } => {
+                let breakpoint = Breakpoint::FileOperation {
+                    skipped: number.map_or(0, |number| number.get() - 1),
+                    only: only.as_deref().map(ReachedOperation::hash_of_kind),
+                    hold: event.hold_at_operation(),
+                };
+                self.watch_for_breakpoint(breakpoint, nodes)
+            }
             Event::LargeSync => self.watch_for_breakpoint(Breakpoint::BeforeLargeSync, nodes),
             Event::MetadataSync => self.watch_for_breakpoint(Breakpoint::BeforeMetadataSync, nodes),
             Event::AfterSync => self.watch_for_breakpoint(Breakpoint::AfterSync, nodes),
@@ -81,7 +90,12 @@ impl Run<'_> {
         let nodes = Vec::from_iter(nodes.filter_map(|node| self.cluster.node(node)).filter(set).map(WithBreakpoint));
         Box::new(move || {
             let WithBreakpoint(node) = nodes.iter().find(|node| node.0.is_at_breakpoint())?;
-            Some(EventSource { node: node.id(), place: node.completed_hold() })
+            let pinned = node.reached_operation().map(|ReachedOperation { kind, number }| Event::FileOperation {
+                number: NonZeroU16::new(number),
+                is_held: matches!(breakpoint, Breakpoint::FileOperation { hold: Some(_), .. }),
+                only: Some(kind),
+            });
+            Some(EventSource { node: node.id(), place: node.breakpoint_place(), pinned })
         })
     }
 

@@ -177,7 +177,10 @@ impl Run<'_> {
     async fn reach_min_successes(&self) {
         let limit = Duration::from_millis(self.plan.time_limit_ms);
         let give_up = Instant::now() + limit.min(LONGEST_EXTENSION);
-        while self.workload.counts.read()[0] < rashomon_rules::min_successes(self.plan) && Instant::now() < give_up {
+        let needs_more = || self.workload.counts.read()[0] < rashomon_rules::min_successes(self.plan);
+        // Without any server, further requests can only fail.
+        let has_server = || self.plan.nodes > 1 || self.cluster.unexpected_exits().is_empty();
+        while needs_more() && has_server() && Instant::now() < give_up {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }

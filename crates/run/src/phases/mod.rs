@@ -136,14 +136,15 @@ pub(crate) async fn observe(
 ) -> Result<UncheckedRun> {
     progress.phase("set up");
     let archive = DataArchive::take(folder.path()).context("reading the initial data")?;
-    let (run, ready_after) = Run::set_up(plan, folder, archive.as_ref(), inside, stop, progress).await?;
-    let system_version = run.read_version(folder).await?;
-    let tests = Tests::prepare(&run).await.map_err(|error| run.assertions.explain(error))?;
-    run.assertions.mark_start();
+    let (mut run, ready_after) = Run::set_up(plan, folder, archive.as_ref(), inside, stop, progress).await?;
+    // The command may ask the server.
+    let system_version = if plan.starts_nodes_in_round() { None } else { run.read_version(folder).await? };
     let aged_keys = match archive {
         Some(archive) => archive.into_aged_keys(),
         None => run.age_in_run().await?,
     };
+    let tests = Tests::prepare(&run).await.map_err(|error| run.assertions.explain(error))?;
+    run.assertions.mark_start();
 
     let recorder = run.workload.recorder();
     let history_path = folder.history();
@@ -307,12 +308,14 @@ pub(crate) async fn observe(
         exits_and_restarts: server_checks::exits_and_restarts(&cluster, &workload.recorder()),
         failed_helpers: cluster.failed_helpers(),
         rejected_calls: server_checks::rejected_calls(&cluster, &workload.recorder()),
+        file_sites: Vec::new(),
         ignored_options: Vec::new(),
         unreadable_code: Vec::new(),
         idle_nodes: NodeId::all(plan.nodes).filter(|node| !used_nodes.borrow().contains(node)).collect(),
         missed_files: cluster.missed_files(&used_nodes.into_inner()),
         bypassed_nodes: workload.traffic.bypassed(),
         damaged_nodes,
+        used_disk_behavior: &cluster.used_disk_behavior() & &plan.disk_behavior,
         is_untraced: cluster.is_untraced(),
     };
     let rows = files::environment_rows(plan, &cluster, inside, ready_after);

@@ -81,7 +81,9 @@ impl<'a> Run<'a> {
             is_stalled: false.into(),
             progress,
         };
-        run.get_ready(folder, archive.is_none()).await.map_err(|error| run.assertions.explain(error))?;
+        if !plan.starts_nodes_in_round() {
+            run.get_ready(folder, archive.is_none()).await.map_err(|error| run.assertions.explain(error))?;
+        }
         let ready_after = started_at.elapsed();
         run.starts = Starts::of_ready_cluster();
         run.reject_earlier_data().await?;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use rashomon_core::{NodeId, list_nodes};
 use rashomon_nemesis::{ActiveFault, FaultKind};
 use rashomon_plan::FaultTarget;
-use rashomon_sandbox::Links;
+use rashomon_sandbox::{Links, Node};
 
 use super::Run;
 
@@ -68,7 +68,9 @@ impl Run<'_> {
             return None;
         }
         self.note_finished_starts();
-        let hits_working_node = used.iter().any(|node| self.has_started(*node));
+        // A round aims some crashes at the file operations of a start.
+        let is_aimed = |id| !self.plan.rounds.is_empty() && self.cluster.node(id).is_some_and(Node::is_at_breakpoint);
+        let hits_working_node = used.iter().any(|node| self.has_started(*node) || is_aimed(*node));
         (!hits_working_node).then(|| format!("{} had not finished starting: increase --fault-gap", list_nodes(&used)))
     }
 

@@ -9,6 +9,7 @@
 
 mod controller;
 mod events;
+mod first_start;
 mod handover;
 mod holds;
 mod initial_data;
@@ -31,8 +32,10 @@ use jiff::Timestamp;
 use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
 use rashomon_core::{HoldSites, NodeId, RejectedCall, Time};
+use rashomon_nemesis::Event;
 use rashomon_plan::{ClockStart, Plan};
-use rashomon_supervisor::{Branch, Ending, HeldThread, HostId, Options, Report, RunHash, Trace};
+use rashomon_report::{Goal, GoalId, Required};
+use rashomon_supervisor::{Branch, Ending, HeldThread, HostId, Options, Report, RunHash, SiteCounts, Trace};
 
 use crate::phases::{ObservedRun, UncheckedRun};
 use crate::process::{ChildRuns, input_file, program_command};
@@ -134,7 +137,7 @@ fn simulate_from(
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
-        // The copy may be to blame, for example with a stale PID file. A bug in the restart also shows after a kill.
+        // The copy may be to blame, for example with a stale PID file. A run that ages its own data also restarts the nodes.
         Ending::Exited { .. } if data.archive().is_some() => {
             remove_run_files(folder);
             let data = DataSource::AfterFailedRestore(controller_error(&log));
@@ -151,6 +154,7 @@ fn simulate_from(
         _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
     observations.observed.rejected_calls = rejected;
+    observations.observed.file_sites = report.file_sites.into_iter().map(goal_of_site).collect();
     observations.observed.ignored_options = report.ignored_options;
     observations.observed.unreadable_code = report.unreadable_code;
     if options.has_failed_with_probes {
@@ -197,6 +201,14 @@ fn simulate_from(
         coverage,
         file_error: output.file_error,
     })
+}
+
+fn is_file_operation(event: &Event) -> bool {
+    matches!(event, Event::FileOperation { .. } | Event::LargeSync | Event::MetadataSync)
+}
+
+fn goal_of_site((site, counts): (String, SiteCounts)) -> Goal {
+    Goal::new(GoalId::FileSite(site), Required::Never, counts.stops as usize, counts.calls as usize)
 }
 
 fn run_job(children: &ChildRuns, job: &Job) -> Result<(ControllerOutput, Report)> {
@@ -303,6 +315,7 @@ fn supervisor_job(
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
             spin_loops,
             records_events: options.keeps_details,
+            counts_file_operations: plan.awaited_events().any(is_file_operation),
             has_holds: !hold_sites.is_empty(),
             holds_in_code: !options.skips_holds_in_code && hold_sites.iter().any(|sites| sites.are_in_code()),
             stops_at_all_calls: hold_sites.contains(&HoldSites::Call),

@@ -8,12 +8,13 @@ use anyhow::Result;
 use rashomon_plan::Plan;
 use rashomon_report::{KnownKind, Signature, Verdict};
 
+use super::first_start::check_undisturbed_start;
 use super::{RunOptions, VirtualRun, remove_run_files, simulate};
 use crate::process::ChildRuns;
 use crate::results::RunFolder;
 
 /// The folder of a further run, below that of the first.
-const CONTROL: &str = "control";
+pub(super) const CONTROL: &str = "control";
 
 /// Runs of one plan.
 struct Experiment<'a> {
@@ -31,6 +32,9 @@ pub(crate) fn simulate_and_rule_out_probes(
     earlier_failures: &[Signature],
 ) -> Result<VirtualRun> {
     let first = simulate(children, plan, options, folder);
+    if let Ok(run) = &first {
+        check_undisturbed_start(children, plan, run, folder)?;
+    }
     if first.as_ref().is_ok_and(|run| only_repeats(run, earlier_failures)) {
         return first;
     }

@@ -4,7 +4,7 @@ use std::io;
 
 use nix::sys::signal::Signal;
 use rashomon_core::Rng;
-use rashomon_disk::model::Loss;
+use rashomon_disk::model::{Loss, Rules};
 use rashomon_disk::{Disk, Failures, OutsideWrites, Power};
 use rashomon_supervisor::DiskRequest;
 
@@ -50,6 +50,11 @@ impl NodeDisk {
             Owner::ThisProcess(disk) => disk.outside_writes(),
             Owner::Supervisor(host) => host.control.outside_writes(host.id).ok().flatten().unwrap_or_default(),
         }
+    }
+
+    /// See [`Disk::set_rules`].
+    pub fn set_rules(&self, rules: Rules) {
+        self.request(DiskRequest::SetRules(rules));
     }
 
     /// See [`Disk::set_failures`].

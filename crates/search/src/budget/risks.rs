@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use rashomon_nemesis::FaultKind;
+use rashomon_nemesis::{DiskBehavior, FaultKind};
 use rashomon_plan::Plan;
 use rashomon_report::Signature;
 
@@ -28,12 +28,16 @@ pub(super) enum Feature {
     Setting(String),
     /// The name of a setting that has any value but its default. All small limits of a log tend to show the same bug.
     ChangedSetting(String),
+    Disk(DiskBehavior),
+    CrashInFirstStart,
 }
 
 pub(super) fn features(plan: &Plan) -> BTreeSet<Feature> {
     let mut features = BTreeSet::from_iter(plan.fault_kinds().into_iter().map(Feature::Fault));
     features.insert(Feature::Workload(plan.workload.to_string()));
     features.insert(Feature::Setting(format!("nodes={}", plan.nodes)));
+    features.extend(plan.disk_behavior.iter().copied().map(Feature::Disk));
+    features.extend(plan.starts_nodes_in_round().then_some(Feature::CrashInFirstStart));
     for (name, value) in plan.changed_settings() {
         features.insert(Feature::Setting(format!("{name}={value}")));
         features.insert(Feature::ChangedSetting(name));

@@ -1,4 +1,4 @@
-//! Scenarios that crash servers or fail their disks under a steady load.
+//! Scenarios that crash servers under a steady load.
 //!
 //! Their faults are paced: each waits until its node serves again. So a slow system gets fewer faults, instead of spending the whole
 //! run in its start.
@@ -6,7 +6,7 @@
 use rashomon_nemesis::{Event, ExactTargets, Trigger};
 
 use super::Scenario;
-use super::draft::{ALL_NODES, Draft, TEAR, only};
+use super::draft::{ALL_NODES, Draft, only};
 use super::timing::Timing;
 
 const EARLY_CRASH_PERCENT: u32 = 15;
@@ -16,13 +16,11 @@ const MAX_QUICK_STARTS: u64 = 40;
 const TOTAL_CRASH_PERCENT: u32 = 15;
 /// The shortest and the longest time between two faults, in percent of a failover.
 const GAPS: [(u64, u64); 2] = [(10, 45), (50, 100)];
-/// None of them damages what was synced.
-pub(super) const DISK_ERRORS: [&str; 4] = ["disk:full", "disk:io-error", "disk:sync-error", "disk:sync-error-once"];
 
 pub(super) const QUICK_CRASHES: Scenario = Scenario::new(
     "quick-crashes",
     "many crashes with immediate restarts",
-    |draft| if draft.servers == 1 { 14 } else { 3 },
+    |draft| if draft.servers == 1 && !draft.is_in_virtual_time() { 14 } else { 3 },
     quick_crashes,
 )
 .with_timing(Timing { held_crash_percent: 50, ..Timing::DEFAULT });
@@ -42,35 +40,15 @@ pub(super) const HELD_CRASHES: Scenario = Scenario::new(
 pub(super) const CRASH_IN_RECOVERY: Scenario = Scenario::new(
     "crash-in-recovery",
     "a single node crashes again while it recovers",
-    |draft| if draft.servers == 1 { 7 } else { 0 },
+    |draft| match draft.servers {
+        // There, aimed crashes hit more of a recovery.
+        1 if draft.is_in_virtual_time() => 2,
+        1 => 7,
+        _ => 0,
+    },
     |draft| repeat(draft, crash_in_recovery),
 )
 .with_timing(Timing { held_crash_percent: 50, ..Timing::DEFAULT });
-
-pub(super) const FAILING_DISK: Scenario = Scenario::new(
-    "disk-errors",
-    "the disk of a single node fails at random file operations",
-    |draft| if draft.servers == 1 && !draft.is_in_process() { 7 } else { 0 },
-    |draft| repeat(draft, disk_error),
-)
-.with_timing(Timing::DEFAULT);
-
-pub(super) const TORN_WRITES: Scenario = Scenario::new(
-    "torn-writes",
-    "a single node loses power in the middle of large writes",
-    |draft| if draft.servers == 1 && draft.is_in_virtual_time() { 14 } else { 0 },
-    // With small records, only one sync in dozens has something to tear.
-    |draft| tear_at(draft, &Event::LargeSync),
-)
-.with_timing(Timing::DEFAULT);
-
-pub(super) const TORN_METADATA: Scenario = Scenario::new(
-    "torn-metadata",
-    "a single node loses power just after it has created, renamed or resized a file",
-    |draft| if draft.servers == 1 && draft.is_in_virtual_time() { 14 } else { 0 },
-    |draft| tear_at(draft, &Event::MetadataSync),
-)
-.with_timing(Timing { is_about_young_files: true, ..Timing::DEFAULT });
 
 /// All nodes crash before their first snapshot or periodic sync. The rest of the run works with what was left.
 pub(crate) fn maybe_add_early_crash(draft: &mut Draft) {
@@ -134,23 +112,4 @@ fn held_crash(draft: &mut Draft, at_ms: u64) -> u64 {
     let node = only(draft.node());
     let down_ms = draft.time_ms(0, 4);
     draft.add_crash(&node, at_ms, down_ms, draft.paced(None))
-}
-
-/// The power fails again and again at this event.
-fn tear_at(draft: &mut Draft, event: &Event) {
-    repeat(draft, |draft, at_ms| {
-        let node = only(draft.node());
-        let down_ms = draft.time_ms(0, 4);
-        let when = draft.trigger(event.clone());
-        draft.add(TEAR, &node, at_ms, down_ms, draft.paced(when))
-    });
-}
-
-/// Each place that changes a file has its own code for errors, so the fault waits for a random one.
-fn disk_error(draft: &mut Draft, at_ms: u64) -> u64 {
-    let Some(name) = draft.pick_allowed(&DISK_ERRORS) else { return at_ms };
-    let node = only(draft.node());
-    let duration_ms = draft.time_ms(10, 60);
-    let when = draft.file_trigger();
-    draft.add(name, &node, at_ms, duration_ms, draft.paced(when)) + draft.time_ms(20, 60)
 }

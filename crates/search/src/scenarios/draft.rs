@@ -1,6 +1,7 @@
 //! What a scenario may use, and the rounds or timed faults that it has added so far.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 
 use rashomon_core::{HoldSites, NodeId, Rng};
 use rashomon_nemesis::rounds::{Delay, FaultName, Round, RoundStep};
@@ -23,8 +24,17 @@ const AT_SYNC_PERCENT: u32 = 35;
 /// The ways in which the servers of a run can end, each as often as it should be chosen.
 const CRASHES: [&str; 8] = ["kill", "kill", "kill", "power", TEAR, TEAR, "power:unsynced", "stop"];
 pub(crate) const TEAR: &str = "power:torn";
+/// None of them damages what was synced.
+pub(super) const DISK_ERRORS: [&str; 4] = ["disk:full", "disk:io-error", "disk:sync-error", "disk:sync-error-once"];
 /// The share of the runs with large values that have this crash in any case.
 const TEAR_PERCENT: u32 = 35;
+
+/// Such as a snapshot or a leader transfer.
+#[derive(Clone)]
+pub(super) struct MaintenanceCommand {
+    pub(super) fault: FaultName,
+    pub(super) needs_leader: bool,
+}
 
 /// A plan to which a scenario adds its faults. It only offers those that the system promises to survive, and that the user allows.
 pub struct Draft {
@@ -52,6 +62,9 @@ pub struct Draft {
     pub(crate) has_named_faults: bool,
     faults: Vec<(ExactFault, Option<Trigger>)>,
     pub(crate) rounds: Vec<Round>,
+    /// If set, they replace those of the plan.
+    pub(super) max_keys: Option<u16>,
+    pub(super) max_calls_per_key: Option<u32>,
 }
 
 impl Draft {
@@ -101,6 +114,8 @@ impl Draft {
             has_named_faults: options.named_faults().is_some(),
             faults: Vec::new(),
             rounds: Vec::new(),
+            max_keys: None,
+            max_calls_per_key: None,
         };
         // A disk only tears a write that is longer than a sector or a page.
         let prefers_tears = max_value_bytes(&plan.settings, plan.workload) > 0 && draft.rng.chance(TEAR_PERCENT);
@@ -128,7 +143,32 @@ impl Draft {
     /// If a name is wrong.
     pub fn fault(&mut self, names: &[&str]) -> Option<FaultName> {
         let name = self.pick_allowed(names)?;
+        self.allowed_fault(name)
+    }
+
+    pub(super) fn allowed_fault(&self, name: &str) -> Option<FaultName> {
         self.selection(name).map(FaultName)
+    }
+
+    /// The maintenance commands that a round may run.
+    pub(super) fn commands(&self) -> Vec<MaintenanceCommand> {
+        let mut commands = Vec::new();
+        for (name, allowed) in &self.maintenance {
+            let needs_leader = allowed.group == NodeGroup::Leader;
+            if let Some(fault) = self.allowed_fault(&format!("custom:{name}"))
+                && (self.knows_leader || !needs_leader)
+            {
+                commands.push(MaintenanceCommand { fault, needs_leader });
+            }
+        }
+        commands
+    }
+
+    /// One of the next `max` file operations of a node. Early ones are more likely, because we don't know how many it will make.
+    pub fn file_operation(&mut self, max: u16, is_held: bool) -> Event {
+        let halvings = self.rng.between(0, (max / 2).max(1).ilog2().into());
+        let number = self.rng.between(1, u64::from(max.max(1)) >> halvings);
+        Event::FileOperation { number: NonZeroU16::new(number as u16), is_held, only: None }
     }
 
     /// How servers end in this run: a kill, a power loss or a clean stop. `None` if none is allowed.
@@ -171,6 +211,11 @@ impl Draft {
         if self.is_in_process() {
             selection.variants.clear();
         }
+        for variant in &mut selection.variants {
+            if let Some(named) = self.named_variants.iter().find(|named| variant.includes(named)) {
+                variant.clone_from(named);
+            }
+        }
         let is_named = selection.variants.iter().any(|variant| self.named_variants.contains(variant));
         (is_named || selection.kinds.iter().all(|kind| self.allows(*kind))).then_some(selection)
     }
@@ -203,8 +248,7 @@ impl Draft {
         if self.is_in_process() || (event.needs_virtual_time() && !self.is_in_virtual_time()) {
             return None;
         }
-        let is_rare = matches!(event, Event::LargeSync | Event::MetadataSync);
-        let timeout_ms = if is_rare { self.failover_ms } else { self.failover_ms / 4 };
+        let timeout_ms = self.failover_ms / 4;
         Some(Trigger { timeout_ms: Some(timeout_ms), ..Trigger::new(event.with_choices(&mut self.rng)) })
     }
 
@@ -282,6 +326,11 @@ impl Draft {
             }
         }
         plan.rounds.extend(self.rounds);
+        // Clients of locks need their default number of keys.
+        if !plan.workload.has_leases() {
+            plan.max_keys = self.max_keys.or(plan.max_keys);
+            plan.max_calls_per_key = self.max_calls_per_key.or(plan.max_calls_per_key);
+        }
         plan.faults.forces_stops = !self.has_named_faults && plan.nemesis.contains(&FaultKind::Stop);
         Ok(())
     }

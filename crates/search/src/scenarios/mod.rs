@@ -5,6 +5,7 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod aimed_crashes;
 mod crashes;
 pub(crate) mod draft;
 mod long_outage;
@@ -22,16 +23,14 @@ pub use rashomon_nemesis::rounds::{Delay, FaultName, Gate, NodeChoice, NodeName,
 use timing::Timing;
 
 /// The built-in scenarios.
-pub static ALL: [Scenario; 11] = [
+pub static ALL: [Scenario; 9] = [
     TIMED,
     relay::RELAY,
     long_outage::LONG_OUTAGE,
     crashes::QUICK_CRASHES,
     crashes::HELD_CRASHES,
     crashes::CRASH_IN_RECOVERY,
-    crashes::FAILING_DISK,
-    crashes::TORN_WRITES,
-    crashes::TORN_METADATA,
+    aimed_crashes::AIMED_CRASHES,
     RACES,
     redelivery::REDELIVERY,
 ];
@@ -55,7 +54,7 @@ const RACES: Scenario = Scenario::new(
     "many requests in a short time, while threads are held",
     |draft| match draft.servers {
         _ if !draft.allows(FaultKind::Hold) => 0,
-        1 => 21,
+        1 => 32,
         _ => 4,
     },
     |_| {},
@@ -76,6 +75,8 @@ pub struct Scenario {
     pub(crate) build: fn(&mut Draft),
     /// `None` if it has rounds instead of a schedule.
     pub(crate) timing: Option<Timing>,
+    /// Whether its runs change most settings. With the default ones, a few hundred small writes rarely create or resize a file.
+    pub(crate) is_about_files: bool,
 }
 
 impl Scenario {
@@ -88,7 +89,11 @@ impl Scenario {
         weight: fn(&Draft) -> u32,
         build: fn(&mut Draft),
     ) -> Self {
-        Self { name, description, weight, build, timing: None }
+        Self { name, description, weight, build, timing: None, is_about_files: false }
+    }
+
+    const fn about_files(self) -> Self {
+        Self { is_about_files: true, ..self }
     }
 
     const fn with_timing(self, timing: Timing) -> Self {

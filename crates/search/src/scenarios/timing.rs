@@ -6,8 +6,6 @@ pub(crate) struct Timing {
     pub(crate) has_independent_faults: bool,
     /// Whether the run is short and busy, and holds threads from start to end. It has no outages.
     pub(crate) is_about_races: bool,
-    /// Whether the run is short, and changes most settings. Files mostly grow at the start, and more often with large values or small limits.
-    pub(crate) is_about_young_files: bool,
     /// Whether the run takes the whole default time of the system.
     pub(crate) needs_full_time: bool,
     /// Whether a cluster may get very few requests.
@@ -23,7 +21,6 @@ impl Timing {
     pub(crate) const DEFAULT: Self = Self {
         has_independent_faults: false,
         is_about_races: false,
-        is_about_young_files: false,
         needs_full_time: false,
         allows_low_rate: true,
         burst_percent: 6,

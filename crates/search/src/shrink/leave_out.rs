@@ -24,6 +24,8 @@ const MAX_FOR_PAIRS: usize = 40;
 
 /// The factor on the number of seeds for a plan without faults, if the system is known to fail without them.
 const RACE_EFFORT: u64 = 12;
+/// Without a disk model, the same seed tears other data. So a plan gets this many seeds.
+const DISK_MODEL_EFFORT: u64 = 8;
 
 /// Shrinks a list that is part of a plan; `with` replaces the list.
 pub(super) fn part<T: Clone + Sync>(
@@ -247,6 +249,15 @@ pub(super) fn kernel_behaviors(plan: &mut Plan, search: &mut Search<'_>) {
         kernel: KernelBehaviors(BTreeSet::from_iter(kept)),
         ..plan.clone()
     });
+}
+
+/// Removes the disk models that the failure does not need.
+pub(super) fn disk_behaviors(plan: &mut Plan, search: &mut Search<'_>) {
+    let behaviors = Vec::from_iter(plan.disk_behavior.iter().copied());
+    let effort = search.effort;
+    search.effort = effort.max(DISK_MODEL_EFFORT);
+    part(plan, search, behaviors, |plan, kept| Plan { disk_behavior: BTreeSet::from_iter(kept), ..plan.clone() });
+    search.effort = effort;
 }
 
 /// Removes operations.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use rashomon_nemesis::Event;
 use rashomon_nemesis::rounds::{Round, RoundStep};
 use rashomon_plan::Plan;
 
@@ -69,6 +70,8 @@ fn is_structural(step: &RoundStep) -> bool {
     use RoundStep::{AwaitSuccesses, Gate, Heal, Pick, Restore};
     match step {
         Gate { gate, .. } => gate.direction().is_none(),
+        // Without it, a crash only hits its place by chance.
+        RoundStep::AwaitEvent { event: Event::FileOperation { .. }, .. } => true,
         _ => matches!(step, Pick { .. } | AwaitSuccesses { .. } | Restore { .. } | Heal),
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use rashomon_core::KernelBehaviors;
+use rashomon_nemesis::DiskBehavior;
 use rashomon_plan::{FinishedRun, Plan};
 use rashomon_report::describe::{counted, duration};
 
@@ -28,6 +29,7 @@ pub struct Size {
     /// Those that differ from their defaults, as `NAME=VALUE`.
     settings: Vec<String>,
     kernel: KernelBehaviors,
+    disk: BTreeSet<DiskBehavior>,
 }
 
 impl Size {
@@ -42,6 +44,7 @@ impl Size {
             readers: BTreeSet::from_iter(final_reads.map(|read| read.node)).len(),
             faults: plan.schedule.entries.len() + triggers,
             kernel: plan.kernel.clone(),
+            disk: plan.disk_behavior.clone(),
             rounds: plan.rounds.len(),
             steps: plan.rounds.iter().map(|round| round.steps.len()).sum(),
             nodes: plan.nodes,
@@ -70,6 +73,7 @@ impl fmt::Display for Size {
         if !self.kernel.is_empty() {
             parts.push(format!("kernel behavior {}", self.kernel));
         }
+        parts.extend(self.disk.iter().map(|behavior| format!("disk behavior {behavior}")));
         f.write_str(&parts.join(", "))
     }
 }

@@ -27,6 +27,7 @@ const STEPS: &[(&[Method], Step)] = &[
     // A shorter run makes all later steps cheaper.
     (GUIDED, witness::earlier_end),
     (GUIDED, leave_out::kernel_behaviors),
+    (SLOW, leave_out::disk_behaviors),
     (STATISTICAL, times::end_after_violation),
     (STATISTICAL, numbers::seconds),
     (EXHAUSTIVE, leave_out::trailing_time),
@@ -73,6 +74,7 @@ const SCENARIO_STEPS: &[(&[Method], Step)] = &[
     (GUIDED, rounds::later_rounds),
     (SLOW, rounds::other_rounds),
     (GUIDED, leave_out::kernel_behaviors),
+    (SLOW, leave_out::disk_behaviors),
     (SLOW, simplify::settings),
     (GUIDED, rounds::steps),
 ];

@@ -68,6 +68,7 @@ impl Supervisor {
             events,
             has_cpuid_faults: self.has_cpuid_faults,
             holds: self.held_threads,
+            file_sites: self.file_operations.sites,
             coverage: self.options.coverage.map(|_| self.programs.coverage()).unwrap_or_default(),
             has_probes: self.programs.has_probes,
             unreadable_code: Vec::from_iter(self.programs.unreadable),

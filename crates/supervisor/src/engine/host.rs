@@ -15,6 +15,7 @@ use rashomon_disk::Disk;
 
 use super::Supervisor;
 use super::clock::after;
+use super::file_operations::AwaitedOperations;
 use super::holds::Holds;
 use super::interfaces::Interfaces;
 use crate::{Breakpoint, HostId, NodeFiles, NodeMounts, WallClock};
@@ -40,6 +41,9 @@ pub(super) struct Host {
     pub(super) breakpoint: Option<Breakpoint>,
     /// When the pause at the last breakpoint ends, if it was reached.
     pub(super) continues_at: Option<Time>,
+    /// If that breakpoint is a file operation: which one.
+    pub(super) paused_at: Option<String>,
+    pub(super) awaited_operations: AwaitedOperations,
     /// When it sent its last messages, the oldest first.
     pub(super) sent_at: [Time; BURST_MESSAGES],
     pub(super) disk: Option<Disk>,
@@ -63,6 +67,8 @@ impl Host {
             holds: Holds::default(),
             breakpoint: None,
             continues_at: None,
+            paused_at: None,
+            awaited_operations: AwaitedOperations::default(),
             sent_at: [Time::ZERO; BURST_MESSAGES],
             disk: None,
             slow_sync: Duration::ZERO,
@@ -89,8 +95,14 @@ impl Host {
     pub(super) fn reach(&mut self, breakpoint: Breakpoint, now: Time) {
         if self.breakpoint == Some(breakpoint) {
             self.breakpoint = None;
-            self.continues_at = Some(after(now, BREAKPOINT_PAUSE));
+            self.pause(None, now);
         }
+    }
+
+    /// Gives a fault the time to hit.
+    pub(super) fn pause(&mut self, place: Option<String>, now: Time) {
+        self.continues_at = Some(after(now, BREAKPOINT_PAUSE));
+        self.paused_at = place;
     }
 
     /// It has sent a message to another host.

@@ -10,6 +10,7 @@ mod code;
 mod ending;
 mod execution;
 mod exits;
+mod file_operations;
 mod holds;
 mod host;
 mod instructions;
@@ -51,6 +52,7 @@ use calls::{Completions, DescriptorCache, FutexWaiter, Timer, TimerId, VirtualMe
 pub(crate) use clock::CLOCK_ADDRESS;
 use clock::{Clock, START, after};
 use code::{Programs, TrapsByFile};
+use file_operations::FileOperations;
 use host::Host;
 use network::Network;
 use random::Random;
@@ -96,6 +98,7 @@ struct Supervisor {
     programs: Programs,
     /// See [`Report::holds`].
     held_threads: Vec<HeldThread>,
+    file_operations: FileOperations,
     /// See [`Report::opened`].
     opened: OpenedFiles,
     /// See [`Report::rejected`].
@@ -173,6 +176,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         traps_by_file: TrapsByFile::new(),
         programs: Programs::default(),
         held_threads: Vec::new(),
+        file_operations: FileOperations::default(),
         opened: OpenedFiles::default(),
         rejected: Rejections::default(),
         trace,

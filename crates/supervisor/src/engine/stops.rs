@@ -143,7 +143,9 @@ impl Supervisor {
                     self.thread_mut(id)?.held_at = None;
                     unrecorded_calls = if is_recorded(call.number) { 0 } else { unrecorded_calls + 1 };
                     let kind = if unrecorded_calls == 0 { CallKind::Recorded } else { CallKind::Unrecorded };
+                    let stopped_until = self.stop_at_file_operation(&call);
                     let preempted_until = match unrecorded_calls {
+                        _ if stopped_until.is_some() => stopped_until,
                         _ if self.hold_at_call(&call, kind) => Some(self.threads[&id].runs_at),
                         0 => self.preemption(id),
                         MAX_UNRECORDED_CALLS => Some(after(self.clock.now(), FILE_POLL_PAUSE)),

@@ -11,7 +11,7 @@ use crate::real_systems::unpacked;
 
 const PYTHON: &str = "/usr/bin/python3";
 const ENVIRONMENTS: &[&str] = if cfg!(target_arch = "x86_64") { &["", "--simulate"] } else { &[""] };
-const FULL_DISK: &str = "{ at = '2s', duration = '2s', name = 'disk:full' }";
+const FULL_DISK: &str = "{ at = '2s', duration = '2s', name = 'disk:full=1000000' }";
 const DESCRIPTION: &str = r#"
 name = "sets"
 protocol = "http"

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
-use rashomon_core::{NodeId, Rng, count, counted, list_nodes};
+use rashomon_core::{NodeId, Rng, Time, count, counted, list_nodes};
 use rashomon_disk::Failures;
 use rashomon_disk::model::Loss;
 use rashomon_nemesis::faults::disk::{Damage, DamageKind, DiskState};
-use rashomon_nemesis::{InjectError, NoEffect};
+use rashomon_nemesis::{DiskBehavior, InjectError, NoEffect};
 use rashomon_sandbox::{Cause, Node, NodeDisk, Sandbox, SandboxError};
 
 use super::{Faults, SandboxInjector};
@@ -28,6 +28,11 @@ impl SandboxInjector {
     /// How often a server has exited with a damaged file.
     pub(crate) fn refusals(&self, node: NodeId) -> usize {
         self.lock().refusals.iter().filter(|refused| **refused == node).count()
+    }
+
+    /// The behaviors that have changed what a power loss has left.
+    pub(crate) fn used_disk_behavior(&self) -> BTreeSet<DiskBehavior> {
+        self.lock().used_disk_behavior.clone()
     }
 
     /// The nodes that had a damaged file.
@@ -52,34 +57,27 @@ impl Faults {
         let has_written = |node: NodeId| writes(&self.sandbox, node) > self.writes_before[&node];
         let losses = self.sandbox.at_once(nodes.clone(), |node| {
             let mut rng = Rng::stream(seed, &node.id().to_string());
-            Ok(match node.power_off(is_torn.then_some(&mut rng))? {
-                loss if loss == Loss::default() && !has_written(node.id()) => {
-                    format!("{} is off, and has not written to its data folder", node.id())
-                }
-                loss if loss == Loss::default() => format!("{} is off, and lost nothing", node.id()),
-                Loss { bytes, files, directory_changes } => format!(
-                    "{} is off, and lost {} bytes in {} and {}",
-                    node.id(),
-                    count(bytes),
-                    counted(files, "file"),
-                    counted(directory_changes, "directory change")
-                ),
-            })
+            Ok((node.id(), node.power_off(is_torn.then_some(&mut rng))?))
         })?;
-        if !nodes.iter().copied().any(has_written) {
+        let mut descriptions = Vec::new();
+        for (node, loss) in &losses {
+            self.used_disk_behavior.extend(behaviors_in(loss, self.prepared_at[node]));
+            descriptions.push(format!("{node} is off, and {}", describe_loss(loss, has_written(*node))));
+        }
+        if losses.iter().all(|(node, loss)| *loss == Loss::default() && !has_written(*node)) {
             let nodes = list_nodes(nodes);
             return Err(NoEffect(format!(
                 "nothing was written to the data folder of {nodes} since the workload began, and other files can't lose data"
             ))
             .into());
         }
-        Ok(losses.join("; "))
+        Ok(descriptions.join("; "))
     }
 
     /// A server whose disk has failed is killed at the end of the fault: it may be about to exit, or half dead.
     pub(super) fn disturb_disks(&mut self, disks: &BTreeMap<NodeId, DiskState>) -> Result<(), InjectError> {
         for id in Vec::from_iter(self.sandbox.nodes()) {
-            let DiskState { slow_sync_us, sync_error, sync_error_once, full, io_error } =
+            let DiskState { slow_sync_us, sync_error, sync_error_once, full, io_error, max_errors } =
                 disks.get(&id).copied().unwrap_or_default();
             let fails = disks.get(&id).copied().is_some_and(is_failing);
             let was_failing = self.expected_exits.contains(&(id, Cause::FailingDisk));
@@ -92,7 +90,7 @@ impl Faults {
             self.set_expected_exit(id, Cause::FailingDisk, fails);
             let slow_sync = Duration::from_micros(slow_sync_us.into());
             let disk = self.sandbox.node(id)?.disk()?;
-            disk.set_failures(Failures { slow_sync, sync_error, sync_error_once, io_error, full });
+            disk.set_failures(Failures { slow_sync, sync_error, sync_error_once, io_error, full, max_errors });
             if ends {
                 disk.clear_write_errors();
             }
@@ -180,6 +178,27 @@ impl Faults {
         }
         Ok(())
     }
+}
+
+fn describe_loss(loss: &Loss, has_written: bool) -> String {
+    if *loss == Loss::default() {
+        return if has_written { "lost nothing" } else { "has not written to its data folder" }.into();
+    }
+    let files = counted(loss.files, "file");
+    let changes = counted(loss.directory_changes, "directory change");
+    let tear = if loss.has_torn_sector { ", with a torn sector" } else { "" };
+    format!("lost {} bytes in {files} and {changes}{tear}", count(loss.bytes))
+}
+
+/// The behaviors without which this loss might have been impossible.
+fn behaviors_in(loss: &Loss, prepared_at: SystemTime) -> impl Iterator<Item = DiskBehavior> {
+    let is_from_setup = |time: Time| SystemTime::UNIX_EPOCH + Duration::from_nanos(time.0) < prepared_at;
+    let all = [
+        (DiskBehavior::UnsyncedFirstStart, loss.oldest_change.is_some_and(is_from_setup)),
+        (DiskBehavior::Posix, loss.has_posix_names),
+        (DiskBehavior::TornSectors, loss.has_torn_sector),
+    ];
+    all.into_iter().filter_map(|(behavior, is_used)| is_used.then_some(behavior))
 }
 
 fn is_failing(disk: DiskState) -> bool {

@@ -11,27 +11,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use crate::clients::ClientPauses;
-use nix::sys::signal::Signal;
 use rashomon_core::{HoldOptions, NodeId, Rng, counted, list_nodes};
 use rashomon_nemesis::faults::packet::LinkDisturbance;
-use rashomon_nemesis::{Fault, FaultCommand, FaultInjector, FaultKind, InjectError, Links, NoEffect, Targets};
+use rashomon_nemesis::{
+    DiskBehavior, Fault, FaultCommand, FaultInjector, FaultKind, InjectError, Links, NoEffect, Targets,
+};
 use rashomon_plan::Membership;
 use rashomon_sandbox::{Cause, Disturbance, HostLink, Node, Sandbox, SandboxError, VirtualLinks, WallClock};
 
 use super::administrator::Administrator;
 use super::damage::DamagedFile;
+use super::shutdown::{STOP_DEADLINE, Shutdown, terminate};
 use maintenance::Maintenance;
-
-/// How long a node may take to shut down before it is killed, as with `docker stop`.
-const STOP_DEADLINE: Duration = Duration::from_secs(10);
-
-/// Sends SIGTERM to all processes of a node, like systemd: a wrapper may not pass it on. Returns the node if it had to be killed.
-pub(super) fn terminate(node: &Node) -> Result<Option<NodeId>, SandboxError> {
-    node.expect_exit();
-    // A paused process handles SIGTERM only when it runs again.
-    node.signal(|processes| processes.signal(Signal::SIGTERM).and_then(|()| processes.resume()))?;
-    if node.wait_for_exit(STOP_DEADLINE) { Ok(None) } else { node.kill().map(|_| Some(node.id())) }
-}
 
 /// Uses the signals, packet filters, clocks and disks of the sandbox, the API of the cluster, and the commands of its description.
 pub struct SandboxInjector {
@@ -50,6 +41,7 @@ struct Faults {
     prepared_at: BTreeMap<NodeId, SystemTime>,
     /// By node: the writes that its disk had received before the workload.
     writes_before: BTreeMap<NodeId, u64>,
+    used_disk_behavior: BTreeSet<DiskBehavior>,
     /// The nodes that must stay down until a command starts them.
     down: BTreeSet<NodeId>,
     paused: BTreeSet<NodeId>,
@@ -97,6 +89,7 @@ impl SandboxInjector {
             rng: Rng::stream(seed, "disks"),
             prepared_at: sandbox.nodes().map(|node| (node, SystemTime::now())).collect(),
             writes_before: sandbox.nodes().map(|node| (node, disks::writes(&sandbox, node))).collect(),
+            used_disk_behavior: BTreeSet::new(),
             down: BTreeSet::new(),
             paused: BTreeSet::new(),
             expected_exits: BTreeSet::new(),
@@ -205,16 +198,21 @@ impl Faults {
 
     fn stop(&mut self, nodes: &BTreeSet<NodeId>) -> Result<String, InjectError> {
         self.down.extend(nodes);
-        let killed = self.on_running(nodes, terminate)?;
-        if let Some(node) = killed.into_iter().flatten().next() {
+        let may_interrupt = self.administrator.as_ref().is_some_and(Administrator::has_rounds);
+        let endings = self.on_running(nodes, |node| Ok((node.id(), terminate(node, may_interrupt)?)))?;
+        for (node, ending) in endings {
             let seconds = STOP_DEADLINE.as_secs();
-            if self.administrator.as_ref().is_some_and(Administrator::forces_stops) {
-                return Ok(format!("{node} still ran {seconds} s after SIGTERM and was killed"));
+            let too_late = format!("{node} still ran {seconds} s after SIGTERM and was killed");
+            match ending {
+                Shutdown::Complete => {}
+                Shutdown::Interrupted { place } => {
+                    return Ok(format!("{node} was killed during its shutdown, {place}"));
+                }
+                Shutdown::TooSlow if self.administrator.as_ref().is_some_and(Administrator::forces_stops) => {
+                    return Ok(too_late);
+                }
+                Shutdown::TooSlow => return Err(format!("{too_late}; use --nemesis kill instead").into()),
             }
-            return Err(format!(
-                "{node} still ran {seconds} s after SIGTERM and was killed; use --nemesis kill instead"
-            )
-            .into());
         }
         Ok(format!("{} ended after SIGTERM", list_nodes(nodes)))
     }

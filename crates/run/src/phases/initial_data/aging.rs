@@ -11,9 +11,12 @@ use rashomon_supervisor::Control;
 use rashomon_workloads::DELETE;
 use tokio::time::{Instant, sleep};
 
+use super::build::SETTLE_TIME;
 use crate::clients::RunClient;
 use crate::environment::AgedKeys;
 use crate::phases::recovery::{MAX_ERROR_CHARS, MAX_RETRY_INTERVAL};
+use crate::phases::watch_nodes::Watch;
+use crate::phases::working_nodes::Starts;
 use crate::phases::{POLL_INTERVAL, Run};
 
 /// About 20 s of processor time. That time itself would give each repetition another number of writes.
@@ -56,9 +59,25 @@ struct Aging<'a> {
 }
 
 impl Run<'_> {
-    /// Ages the data after a first start in this run. If a write fails, the later phases find out why.
-    pub(in crate::phases) async fn age_in_run(&self) -> Result<AgedKeys> {
-        Ok(self.age_data().await?.0)
+    /// Ages the data after a first start in this run, and restarts the nodes, as if their data came from the cache. If a write or
+    /// the restart fails, the later phases find out why.
+    pub(in crate::phases) async fn age_in_run(&mut self) -> Result<AgedKeys> {
+        if self.plan.initial_data.max_writes().is_none() {
+            return Ok(AgedKeys::default());
+        }
+        self.assertions.mark_start();
+        let (keys, failed_write) = self.age_data().await?;
+        if failed_write.is_some() || self.is_broken() {
+            return Ok(keys);
+        }
+        sleep(SETTLE_TIME).await;
+        self.cluster.terminate()?;
+        // The health probes must notice the stop, or their old results would count for the new processes.
+        let _ = self.wait_until(|watch| !watch.all_respond()).await;
+        self.cluster.start_again()?;
+        let _ = self.wait_until(Watch::is_settled).await;
+        self.starts = Starts::of_ready_cluster();
+        Ok(keys)
     }
 
     /// Makes the writes of [`InitialData::Aged`], until its number or the budget is reached, or one of them fails.

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use rashomon_core::NodeId;
 use rashomon_plan::{DataReuse, Plan};
 use rashomon_sandbox::Inside;
@@ -15,7 +15,7 @@ use crate::phases::{POLL_INTERVAL, Progress, Run, server_checks};
 use crate::results::RunFolder;
 
 /// Asynchronous replicas get this time to catch up. After the restart, any of them may become the leader.
-const SETTLE_TIME: Duration = Duration::from_secs(5);
+pub(super) const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// The list of opened files has nothing below `/dev`.
 const SHARED_MEMORY: &str = "/dev/shm";
 
@@ -59,6 +59,9 @@ pub(crate) async fn build_data(plan: &Plan, folder: &RunFolder, inside: &Inside)
     let data_folder = |node: NodeId| folder.nodes().join(node.to_string()).join("data");
     let folders = Vec::from_iter(NodeId::all(plan.nodes).map(data_folder));
     let archive = DataArchive::pack(&folders, aged_keys)?;
+    if !is_promised && let Some(link) = archive.link_to_outside(&folders) {
+        bail!("the symbolic link {} may lead out of the data folder", link.display());
+    }
     archive.save(folder.path()).context("saving the data folders")?;
     Ok(BuildOutcome::Packed)
 }

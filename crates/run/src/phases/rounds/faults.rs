@@ -47,6 +47,17 @@ impl Player<'_> {
         Ok(())
     }
 
+    pub(super) fn start_for_first_time(&mut self) -> Result<()> {
+        for id in NodeId::all(self.run.plan.nodes) {
+            let Some(node) = self.run.cluster.node(id) else { continue };
+            // It then has the same excuses as in any other start.
+            node.expect_exit();
+            node.start()?;
+            self.log(format!("start {id} for the first time"));
+        }
+        Ok(())
+    }
+
     pub(super) async fn restore(&mut self, node: NodeId) -> Result<()> {
         let numbers = self.injected.iter().filter(|(_, target)| **target == Some(node)).map(|(number, _)| *number);
         for number in Vec::from_iter(numbers) {

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rashomon_core::{NodeId, Time};
-use rashomon_nemesis::Nemesis;
 use rashomon_nemesis::rounds::{Delay, Gate, NodeName, Round, RoundStep};
+use rashomon_nemesis::{EventPoll, Nemesis};
 use rashomon_plan::{Plan, PlayedRound, StalledMajority, StepIndex};
 use tokio::time::Instant;
 
@@ -72,6 +72,8 @@ pub(super) struct Player<'a> {
     failovers: Failovers,
     /// Set by the previous step.
     reached_event: Option<ReachedEvent<'a>>,
+    /// The wait of the next step, if it must see what the current one starts.
+    early_wait: Option<EventPoll<'a>>,
     /// When the nemesis last looked for the effects of its faults.
     checked_at: Instant,
     current: PlayedRound,
@@ -97,6 +99,7 @@ impl<'a> Player<'a> {
             next_pause: Duration::ZERO,
             failovers: Failovers::new(Duration::from_millis(run.plan.default_failover_ms())),
             reached_event: None,
+            early_wait: None,
             checked_at: Instant::now(),
             current: PlayedRound::default(),
             current_step: StepIndex::default(),
@@ -109,6 +112,7 @@ impl<'a> Player<'a> {
         let played = self.play_rounds().await;
         self.deliver_requests().await;
         self.reached_event = None;
+        self.early_wait = None;
         self.run.watch.poll_on_demand(false);
         self.run.workload.dispatcher.set_steady_load(true);
         let healed = self.nemesis.finish().await;
@@ -157,6 +161,10 @@ impl<'a> Player<'a> {
             };
             // Dropping it lets the node go on.
             let mut reached = self.reached_event.take();
+            // A node has only one breakpoint.
+            if reached.is_none() {
+                self.begin_early_wait(step, round.steps.get(index + 1));
+            }
             match step.node().map(|name| self.names.get(name).copied()) {
                 None => self.take_step(round, step, &mut reached).await?,
                 Some(Some(node)) => self.take_step_at(node, round, step, &mut reached).await?,
@@ -180,6 +188,7 @@ impl<'a> Player<'a> {
             RoundStep::Sleep { time } => self.sleep(self.failovers.duration_of(*time)).await,
             RoundStep::Inject { .. } => self.inject(round, step, None, reached).await?,
             RoundStep::Heal => self.heal().await?,
+            RoundStep::FirstStart => self.start_for_first_time()?,
             _ => unreachable!("the other steps have a node"),
         }
         Ok(())

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rashomon_core::NodeId;
-use rashomon_nemesis::rounds::Delay;
+use rashomon_nemesis::rounds::{Delay, RoundStep};
 use rashomon_nemesis::{Event, EventPoll, EventSource, Targets};
 use tokio::time::{Instant, timeout};
 
@@ -79,17 +79,29 @@ impl Player<'_> {
         }
     }
 
+    /// Servers compute in no virtual time, so their first file operations would be over before the next step.
+    pub(super) fn begin_early_wait(&mut self, step: &RoundStep, next: Option<&RoundStep>) {
+        use RoundStep::{AwaitEvent, FirstStart, Heal, Inject, Restore};
+        if matches!(step, Inject { .. } | Restore { .. } | Heal | FirstStart)
+            && let Some(AwaitEvent { event: event @ Event::FileOperation { .. }, node, .. }) = next
+            && let Some(node) = self.names.get(node)
+        {
+            self.early_wait = Some(self.run.watch_for(event, Some(only(*node))));
+        }
+    }
+
     pub(super) async fn await_event(&mut self, event: &Event, node: NodeId, limit: Delay) {
         let deadline = Instant::now() + self.failovers.duration_of(limit);
         let run = self.run;
         // The next step must not wait for them again.
         self.has_undelivered_requests = false;
         run.watch.poll_on_demand(!matches!(event, Event::LeaderChange | Event::Serving));
-        let mut poll = run.watch_for(event, Some(Targets { nodes: [node].into(), ..Targets::default() }));
+        let mut poll = self.early_wait.take().unwrap_or_else(|| run.watch_for(event, Some(only(node))));
         while Instant::now() < deadline && !self.end.is_requested() {
             self.sleep(EVENT_POLL_INTERVAL).await;
             if let Some(source) = poll() {
-                self.log(format!("{} {}", source.node, event.describe()));
+                self.log(source.describe(event));
+                self.current.pinned_events.extend(source.pinned.clone().map(|pinned| (self.current_step.step, pinned)));
                 self.reached_event = Some(ReachedEvent { _poll: poll, cause: Some((event.clone(), source)) });
                 break;
             }
@@ -102,4 +114,8 @@ impl Player<'_> {
         }
         run.watch.poll_on_demand(true);
     }
+}
+
+fn only(node: NodeId) -> Targets {
+    Targets { nodes: [node].into(), ..Targets::default() }
 }

@@ -15,8 +15,10 @@ const FIRST_WORKLOAD_PERCENT: u32 = 20;
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
 /// The same for rounds. They mostly test elections, and those are in the default configuration, too.
 const CHANGED_PERCENTS_WITH_ROUNDS: [u32; 4] = [0, 0, 30, 60];
-/// With the default settings, a few hundred requests rarely create or resize a file.
-const CHANGED_PERCENTS_WITH_YOUNG_FILES: [u32; 2] = [60, 90];
+/// The same for a scenario that is about files.
+const CHANGED_PERCENTS_FOR_FILES: [u32; 4] = [30, 60, 60, 90];
+/// The share of those runs that have the largest values. A disk only tears a write that is longer than a sector or a page.
+const LARGEST_VALUES_PERCENT: u32 = 35;
 /// The share of the runs in which all thresholds are as small as is safe. Rounds send too few requests to reach larger ones.
 const SMALL_PERCENT: u32 = 10;
 const SMALL_PERCENT_WITH_ROUNDS: u32 = 40;
@@ -50,13 +52,14 @@ pub(super) fn with_safe_settings(
     seed: u64,
 ) -> TestOptions {
     let configuration = options.system.abilities().configuration;
-    let has_rounds = scenario.timing.is_none();
+    let is_about_elections = scenario.timing.is_none() && !scenario.is_about_files;
     let percents: &[u32] = match scenario.timing {
+        _ if scenario.is_about_files => &CHANGED_PERCENTS_FOR_FILES,
         None => &CHANGED_PERCENTS_WITH_ROUNDS,
-        Some(timing) if timing.is_about_young_files => &CHANGED_PERCENTS_WITH_YOUNG_FILES,
         Some(_) => &CHANGED_PERCENTS,
     };
     let percent = stream(seed, "settings").pick(percents);
+    let has_rounds = scenario.timing.is_none();
     let are_all_small =
         stream(seed, "thresholds").chance(if has_rounds { SMALL_PERCENT_WITH_ROUNDS } else { SMALL_PERCENT });
     let mut settings = options.settings.clone();
@@ -66,10 +69,13 @@ pub(super) fn with_safe_settings(
         let mut rng = stream(seed, &format!("setting {name}"));
         let is_open = !setting.safe.is_empty() && settings.get(name).is_none();
         // Large values make elections slower, but no different.
-        if !is_open || !configuration.uses_setting(name, workload) || (has_rounds && name == VALUE_BYTES) {
+        if !is_open || !configuration.uses_setting(name, workload) || (is_about_elections && name == VALUE_BYTES) {
             continue;
         }
-        if are_all_small && let Some(smallest) = smallest_value(&setting) {
+        if scenario.is_about_files && name == VALUE_BYTES && rng.chance(LARGEST_VALUES_PERCENT) {
+            let largest = setting.safe.iter().max_by_key(|value| value.parse::<u64>().ok());
+            settings.set(name, largest.unwrap_or(&setting.default));
+        } else if are_all_small && let Some(smallest) = smallest_value(&setting) {
             settings.set(name, smallest);
         } else if rng.chance(percent) {
             settings.set(name, &setting.safe[rng.below(setting.safe.len())]);

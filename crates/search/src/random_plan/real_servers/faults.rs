@@ -75,7 +75,7 @@ pub(super) fn widen_gaps(plan: &mut Plan, rng: &mut Rng) {
         return;
     }
     plan.faults.variants.extend("disk:slow-sync".parse().ok().filter(|slow| !plan.faults.variants.contains(slow)));
-    let fault = Fault::Disk(Disk { nodes, failure: DiskFailure::SlowSync { us: rng.pick(&[10_000, 30_000]) } });
+    let fault = Fault::Disk(Disk::new(nodes, DiskFailure::SlowSync { us: rng.pick(&[10_000, 30_000]) }));
     plan.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, fault));
     plan.nemesis = FaultKind::ALL.into_iter().filter(|kind| plan.fault_kinds().contains(kind)).collect();
 }

@@ -3,12 +3,12 @@
 //! Aging takes as long as many runs, and is repeated for each configuration. So the seeds form blocks. All aged runs of a block
 //! have the same workload, settings and nodes, and its first seeds have no aged data, which leaves a short search as fast as without.
 
-use rashomon_nemesis::FaultKind;
+use rashomon_nemesis::{DiskBehavior, FaultKind};
 use rashomon_plan::{InitialData, Plan, PlanError, TestOptions};
 
 use super::configuration::with_fixed_small_settings;
 use super::size::fewest_nodes;
-use super::{sizes_of, stream};
+use super::{pins, sizes_of, stream};
 
 /// A search should start at a multiple of this number.
 pub const SEEDS_PER_BLOCK: u64 = 1000;
@@ -39,7 +39,8 @@ pub(super) fn plan_with_initial_data(
         return Ok(plan);
     }
     let plan = plan_for(options)?;
-    let cached = Plan { initial_data: InitialData::Cached, ..plan.clone() };
+    let mut cached = Plan { initial_data: InitialData::Cached, ..plan.clone() };
+    cached.disk_behavior.remove(&DiskBehavior::UnsyncedFirstStart);
     let is_cached = rng.chance(CACHED_PERCENT) && cached.obstacle_to_initial_data().is_none();
     Ok(if is_cached { cached } else { plan })
 }
@@ -63,9 +64,11 @@ fn aged_plan(
     plan_for(&TestOptions { nodes: Some(nodes), ..aged.clone() }).or_else(|_| plan_for(&aged))
 }
 
-/// All nodes are stopped between the aging and the run. A system that keeps its data in memory is tested without such faults.
+/// All nodes are stopped between the aging and the run. A system that keeps its data in memory is tested without such faults,
+/// or with targets that spare some nodes.
 fn allows_restarts(options: &TestOptions, plan: &Plan) -> bool {
     let possible = options.possible_faults(plan.workload);
     let allowed = options.nemesis.as_ref().unwrap_or(&possible);
-    allowed.contains(&FaultKind::Kill) || allowed.contains(&FaultKind::Power)
+    let has_crashes = allowed.contains(&FaultKind::Kill) || allowed.contains(&FaultKind::Power);
+    has_crashes && pins::placement(options).is_none()
 }

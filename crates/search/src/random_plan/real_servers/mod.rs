@@ -12,7 +12,10 @@ mod size;
 mod with_rounds;
 mod with_schedule;
 
+use std::collections::BTreeSet;
+
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng};
+use rashomon_nemesis::DiskBehavior;
 use rashomon_plan::{Environment, FaultSettings, Plan, PlanError, Sizes, TestOptions};
 
 use super::{pins, scenario_choice, stream};
@@ -26,6 +29,10 @@ pub(super) use with_rounds::time_for_rounds_ms;
 
 /// The share of the runs that has each kernel behavior.
 const BEHAVIOR_PERCENT: u32 = 40;
+/// The same for each disk model of the description. A failure in another run also happens on ext4.
+const DISK_MODEL_PERCENT: u32 = 70;
+/// A file that the first start never syncs would fail most runs, and hide all other bugs.
+const UNSYNCED_FIRST_START_PERCENT: u32 = 35;
 
 /// Without a `scenario`, the seed chooses one in virtual time.
 pub(super) fn random_plan(options: &TestOptions, scenario: Option<Scenario>, seed: u64) -> Result<Plan, PlanError> {
@@ -106,6 +113,9 @@ fn build(scenario: &Scenario, options: &TestOptions, seed: u64) -> Result<Plan, 
     if options.kernel.is_none() && options.environment == Environment::VirtualTime {
         plan.kernel = with_cores(random_kernel(&mut stream(seed, "kernel")), &plan);
     }
+    if options.environment == Environment::VirtualTime && options.system.abilities().configuration.varies_defaults() {
+        plan.disk_behavior = random_disk_behavior(&plan);
+    }
     Ok(plan)
 }
 
@@ -126,4 +136,22 @@ fn sizes_of(options: &TestOptions) -> Result<Sizes, PlanError> {
 /// Each behavior is missing from most runs, because one may hide the effect of another.
 fn random_kernel(rng: &mut Rng) -> KernelBehaviors {
     KernelBehaviors(KernelBehavior::ALL.into_iter().filter(|_| rng.chance(BEHAVIOR_PERCENT)).collect())
+}
+
+fn random_disk_behavior(plan: &Plan) -> BTreeSet<DiskBehavior> {
+    if !plan.needs_disk() {
+        return BTreeSet::new();
+    }
+    let mut behaviors = plan.system.abilities().configuration.disk_behaviors();
+    behaviors.retain(|behavior| {
+        let percent = if behavior.is_beyond_ext4() { DISK_MODEL_PERCENT } else { UNSYNCED_FIRST_START_PERCENT };
+        let is_chosen = stream(plan.seed, &format!("disk {behavior}")).chance(percent);
+        match behavior {
+            DiskBehavior::UnsyncedFirstStart => {
+                plan.starts_nodes_in_round() || (is_chosen && plan.initial_data.is_empty())
+            }
+            DiskBehavior::Posix | DiskBehavior::TornSectors => is_chosen,
+        }
+    });
+    behaviors
 }

@@ -32,8 +32,11 @@ pub(super) fn default_nodes(sizes: &Sizes) -> u16 {
 
 pub(super) fn random_nodes(options: &TestOptions, sizes: &Sizes, rng: &mut Rng) -> u16 {
     let default = default_nodes(sizes);
+    let others = other_nodes(options, default);
+    // A single node counts twice, because no peer repairs what its crash recovery gets wrong.
+    let single = others.contains(&1).then_some(1);
     // Most code and most bugs need the default, so it counts several times.
-    let counts = other_nodes(options, default).into_iter().chain([default; 4]);
+    let counts = others.into_iter().chain(single).chain([default; 4]);
     let weighted = counts.flat_map(|nodes| std::iter::repeat_n(nodes, NODE_WEIGHT.div_ceil(nodes.into())));
     rng.pick(&Vec::from_iter(weighted))
 }
@@ -61,7 +64,7 @@ fn other_nodes(options: &TestOptions, default: u16) -> Vec<u16> {
 
 pub(super) fn random_time_limit_ms(sizes: &Sizes, nodes: u16, timing: Timing, rng: &mut Rng) -> u64 {
     let (percent, min_ms) = match nodes {
-        _ if timing.is_about_races || timing.is_about_young_files => (SHORT_TIME, MIN_TIME_MS),
+        _ if timing.is_about_races => (SHORT_TIME, MIN_TIME_MS),
         _ if timing.needs_full_time => return sizes.time_limit_ms,
         1 => (rng.pick(&TIMES_OF_ONE_NODE), MIN_TIME_MS),
         _ => (rng.pick(&TIMES_OF_CLUSTERS), sizes.failover_ms() * MIN_FAILOVERS),

@@ -147,6 +147,7 @@ fn timed_plan(options: &TestOptions, seed: u64) -> Result<(Plan, SimulationLimit
         script: None,
         simulation: Some(Simulation { network, disk, consensus, traffic, worst_majority, tuning, triggers, batch_us }),
         kernel: rashomon_core::KernelBehaviors::default(),
+        disk_behavior: Default::default(),
         clock_start: None,
         initial_data: rashomon_plan::InitialData::Empty,
         spin_loops: Vec::new(),

@@ -1,8 +1,8 @@
 //! What a relay run contains. As in any swarm, only some features are on at a time.
 
-use rashomon_nemesis::{FaultKind, NodeGroup};
+use rashomon_nemesis::FaultKind;
 
-use crate::scenarios::crashes::DISK_ERRORS;
+use crate::scenarios::draft::{DISK_ERRORS, MaintenanceCommand};
 use crate::scenarios::{Draft, FaultName};
 
 // The shares of the runs that have each feature.
@@ -22,13 +22,6 @@ pub(super) struct Features {
     pub(super) removal: Option<FaultName>,
     /// With slow links or syncs, each leader leaves more unfinished work to the next.
     pub(super) slowness: Vec<FaultName>,
-}
-
-/// Such as a snapshot or a leader transfer.
-#[derive(Clone)]
-pub(super) struct MaintenanceCommand {
-    pub(super) fault: FaultName,
-    pub(super) needs_leader: bool,
 }
 
 /// What happens to a node that leaves, besides being cut off.
@@ -83,15 +76,7 @@ impl Features {
 
 /// Some of the maintenance commands, because one may hide the effect of another.
 fn random_commands(draft: &mut Draft) -> Vec<MaintenanceCommand> {
-    let mut commands = Vec::new();
-    for (name, allowed) in draft.maintenance.clone() {
-        let needs_leader = allowed.group == NodeGroup::Leader;
-        if let Some(fault) = draft.fault(&[&format!("custom:{name}")])
-            && (draft.knows_leader || !needs_leader)
-        {
-            commands.push(MaintenanceCommand { fault, needs_leader });
-        }
-    }
+    let mut commands = draft.commands();
     if !commands.is_empty() && !draft.has_named_faults {
         draft.rng.shuffle(&mut commands);
         commands.truncate(1 + draft.rng.below(commands.len()));

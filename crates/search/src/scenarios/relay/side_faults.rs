@@ -1,12 +1,11 @@
 //! What happens to the connected nodes of the relay. They are a bare majority, so whatever they forget is lost.
 
-use rashomon_core::HoldSites;
 use rashomon_nemesis::FaultKind;
 
 use super::mix::Features;
 use crate::scenarios::NodeChoice::{Connected, Follower, Leader};
 use crate::scenarios::Request::{Read, Write};
-use crate::scenarios::crashes::DISK_ERRORS;
+use crate::scenarios::draft::DISK_ERRORS;
 use crate::scenarios::{Delay, Draft, Event, FaultName, NodeName, Round};
 
 /// The share of the faults of carriers that are disk errors, if the run has them.
@@ -18,6 +17,11 @@ const WRITE_TIME: Delay = Delay::Ms(20);
 const AIMED_CRASH_PERCENT: u32 = 60;
 /// How many syncs or file operations a crash may wait for. An election and a catch-up have about that many.
 const MAX_AWAITED_EVENTS: u64 = 4;
+/// The share of these events that are any file operation, instead of a sync.
+const FILE_OPERATION_PERCENT: u32 = 35;
+const MAX_FILE_OPERATION: u16 = 8;
+/// The share of those at which the other threads go on for a while.
+const HOLD_PERCENT: u32 = 25;
 /// The short ones let the next swap interrupt the command. The long ones let it time out, and be repeated.
 const COMMAND_TIMES: [Delay; 6] = [
     Delay::Ms(15),
@@ -101,8 +105,9 @@ fn random_file_event(draft: &mut Draft) -> Option<Event> {
     if !draft.is_in_virtual_time() {
         return None;
     }
-    if draft.allows(FaultKind::Hold) && draft.rng.chance(30) {
-        return Some(Event::any_hold(HoldSites::File).with_choices(&mut draft.rng));
+    if draft.rng.chance(FILE_OPERATION_PERCENT) {
+        let is_held = draft.allows(FaultKind::Hold) && draft.rng.chance(HOLD_PERCENT);
+        return Some(draft.file_operation(MAX_FILE_OPERATION, is_held));
     }
     Some(draft.rng.pick(&[&Event::Sync, &Event::AfterSync]).clone())
 }

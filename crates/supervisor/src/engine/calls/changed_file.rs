@@ -1,4 +1,4 @@
-//! Which file a call is about to change or to sync, for holds.
+//! Which file a call is about to change or to sync, for holds and breakpoints.
 
 use std::os::fd::RawFd;
 
@@ -21,6 +21,8 @@ impl Supervisor {
                 self.stored_file(call, first as RawFd)?
             }
             nr::fsync | nr::fdatasync | nr::ftruncate | nr::fallocate => self.stored_file(call, first as RawFd)?,
+            nr::sendfile => self.stored_file(call, first as RawFd)?,
+            nr::copy_file_range | nr::splice => self.stored_file(call, third as RawFd)?,
             nr::creat | nr::truncate | nr::rename | nr::link | nr::unlink | nr::rmdir => named(first),
             nr::renameat | nr::renameat2 | nr::linkat | nr::unlinkat => named(second),
             nr::open if creates(second) => named(first),

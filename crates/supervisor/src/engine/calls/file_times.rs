@@ -45,6 +45,10 @@ impl Supervisor {
         self.change_files(call, Change::Content, &[Location::Descriptor(fd)])
     }
 
+    pub(super) fn copy_file_range(&mut self, call: &mut Call, _source: RawFd, _offset: u64, target: RawFd) -> Handled {
+        self.change_files(call, Change::Content, &[Location::Descriptor(target)])
+    }
+
     pub(super) fn utime(&mut self, call: &mut Call, path: Ptr<u8>) -> Handled {
         self.change_files(call, BOTH_TIMES, &[Location::Path(path)])
     }

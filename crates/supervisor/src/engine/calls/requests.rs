@@ -14,6 +14,7 @@ use serde::Serialize;
 
 use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait};
 use crate::control::Request;
+use crate::engine::file_operations::AwaitedOperations;
 use crate::engine::host::Host;
 use crate::{Breakpoint, DiskRequest, HostId, HostStatus, NodeMounts, sys};
 
@@ -107,6 +108,8 @@ impl Supervisor {
                 let host = self.host_mut(host);
                 host.breakpoint = breakpoint;
                 host.continues_at = None;
+                host.paused_at = None;
+                host.awaited_operations = AwaitedOperations::default();
                 self.release_paused();
                 response.send(Ok(()))
             }
@@ -183,7 +186,8 @@ impl Supervisor {
             listening: self.network.listening(id),
             holds: host.holds.count,
             is_at_breakpoint: host.continues_at.is_some() || completed_hold.is_some(),
-            completed_hold,
+            breakpoint_place: completed_hold.or_else(|| host.paused_at.clone()),
+            reached_operation: host.awaited_operations.reached(),
             disk_writes: host.disk.as_ref().map_or(0, Disk::writes),
             affected_requests: host.disk.as_ref().map_or(0, Disk::affected_requests) + host.slow_syncs,
         }

@@ -124,12 +124,16 @@ impl Supervisor {
         }
         let now = self.clock.now();
         let host = self.host_mut(call.host);
+        let awaited = host.breakpoint;
         host.reach(Breakpoint::BeforeSync, now);
         if host.disk.as_ref().is_some_and(Disk::has_large_write) {
             host.reach(Breakpoint::BeforeLargeSync, now);
         }
         if host.disk.as_ref().is_some_and(Disk::has_new_metadata) {
             host.reach(Breakpoint::BeforeMetadataSync, now);
+        }
+        if host.breakpoint != awaited {
+            self.file_operations.count_stop(call);
         }
         if self.paused_until(call.thread).is_some() {
             return Ok(Action::Wait(Wait::until(now, OnSignal::Continue)));

@@ -92,7 +92,7 @@ table! {
         // file_times.rs
         open 2, openat 257, creat 85, truncate 76, ftruncate 77, utime 132, utimes 235, utimensat 280, futimesat 261,
         chmod 90, fchmod 91, fchmodat 268, mkdir 83, mkdirat 258, rmdir 84, unlink 87, unlinkat 263, rename 82,
-        renameat 264, renameat2 316, link 86, linkat 265, symlink 88, symlinkat 266,
+        renameat 264, renameat2 316, link 86, linkat 265, symlink 88, symlinkat 266, copy_file_range 326,
         // async_io.rs
         io_setup 206, io_destroy 207, io_submit 209, io_getevents 208,
         // poll.rs
@@ -182,7 +182,7 @@ table! {
         set_robust_list 273, get_robust_list 274, move_pages 279, eventfd 284, eventfd2 290,
         epoll_create1 291, pipe2 293, inotify_init1 294, prlimit64 302, name_to_handle_at 303,
         open_by_handle_at 304, process_vm_readv 310, process_vm_writev 311, kcmp 312, sched_getattr 315, seccomp 317,
-        memfd_create 319, membarrier 324, mlock2 325, copy_file_range 326, pkey_mprotect 329, pkey_alloc 330,
+        memfd_create 319, membarrier 324, mlock2 325, pkey_mprotect 329, pkey_alloc 330,
         pkey_free 331, open_tree 428, move_mount 429, fsopen 430, fsconfig 431, fsmount 432, fspick 433, pidfd_open 434,
         pidfd_getfd 438, process_madvise 440, mount_setattr 442,
         landlock_create_ruleset 444, landlock_add_rule 445, landlock_restrict_self 446, memfd_secret 447,

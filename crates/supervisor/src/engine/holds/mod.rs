@@ -148,6 +148,14 @@ impl Supervisor {
         }
     }
 
+    /// Holds this thread as the awaited hold of its host, without a search. The caller must leave it stopped.
+    pub(super) fn begin_awaited_hold(&mut self, id: Pid, place: String, options: HoldOptions) {
+        let host = self.threads[&id].host;
+        self.set_awaited_hold(host, Some(options));
+        self.advance_holds(host, id);
+        self.hold(id, place, options.sites, None, 0);
+    }
+
     /// Describes the awaited hold, once it has lasted long enough.
     pub(super) fn completed_hold(&self, host: HostId) -> Option<String> {
         let holds = &self.host(host).holds;

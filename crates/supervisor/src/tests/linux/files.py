@@ -23,6 +23,14 @@ def check_files_are_created_and_truncated():
         show(os.stat("file").st_size, oct(os.stat("file").st_mode))
 
 
+def check_ranges_are_copied():
+    source, target = (os.open(name, os.O_RDWR | os.O_CREAT) for name in ("source", "target"))
+    os.pwrite(source, b"abcdef", 0)
+    for file in (target, os.open("target", os.O_RDONLY), BAD_FD):
+        call.copy_file_range(source, None, file, None, 4, 0)
+        show(os.pread(target, 10, 0))
+
+
 def check_names_are_added_and_removed():
     new_file()
     for name in (b"new", b"missing/new", TOO_LONG):

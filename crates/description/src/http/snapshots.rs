@@ -1,0 +1,138 @@
+//! Keeps snapshots of the server open while others write, and checks that they never change.
+//!
+//! A read that opens a snapshot returns the value from there, so the history shows whether a new snapshot is up to date. Later reads
+//! first read that key again. By then, a compaction may have dropped or overwritten what the snapshot needs.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use minijinja::context;
+use rashomon_history::ErrorCode::FailedAssertion;
+use rashomon_history::{Call, Key, Outcome, Returned, Value};
+use rashomon_plan::{Client, Future};
+use tokio::time::Instant;
+
+use super::HttpClient;
+use crate::description::http::{Request, SnapshotApi};
+
+/// The setting that turns them off. An open snapshot keeps a server from reusing space, so some runs must do without.
+pub(crate) const SNAPSHOTS: &str = "snapshots";
+/// A client opens a snapshot with one of this many reads.
+const READS_PER_SNAPSHOT: u64 = 8;
+/// Per client. The oldest one is closed to make room.
+const MAX_OPEN_SNAPSHOTS: usize = 3;
+/// No client opens it.
+const UNKNOWN_NAME: &str = "s0";
+
+/// All clients share it, so no name is used twice.
+static LAST_NUMBER: AtomicU64 = AtomicU64::new(0);
+
+pub(crate) struct SnapshotClient {
+    client: HttpClient,
+    api: SnapshotApi,
+    reads: u64,
+    /// Oldest first.
+    open: VecDeque<Snapshot>,
+}
+
+#[derive(Clone)]
+struct Snapshot {
+    name: String,
+    key: Key,
+    first_result: Returned,
+}
+
+impl SnapshotClient {
+    pub(crate) fn new(client: HttpClient, api: SnapshotApi) -> Self {
+        Self { client, api, reads: 0, open: VecDeque::new() }
+    }
+
+    async fn read(&mut self, key: &Key, until: Instant) -> Outcome {
+        if let Some(violation) = self.check_one(until).await {
+            return violation;
+        }
+        let is_due = self.open.is_empty() || self.reads.is_multiple_of(READS_PER_SNAPSHOT);
+        self.reads += 1;
+        if is_due && let Some(result) = self.open_and_read(key, until).await {
+            return Outcome::Ok(result);
+        }
+        self.client.outcome(&Call::Read { key: key.clone() }, until).await
+    }
+
+    /// Reads from the snapshot whose turn it is. Returns the outcome that reports a change.
+    async fn check_one(&mut self, until: Instant) -> Option<Outcome> {
+        let index = usize::try_from(self.reads).ok()?.checked_rem(self.open.len())?;
+        let Snapshot { name, key, first_result } = self.open[index].clone();
+        let result = self.read_from(&name, &key, until).await;
+        if result.as_ref() == Some(&first_result) {
+            return None;
+        }
+        // After an error, a restart has probably ended it.
+        self.open.remove(index);
+        let change = if result? == Returned::Value(Value::Nil) { "has lost" } else { "has changed its value of" };
+        Some(Outcome::Info(format!("{FailedAssertion}: the open snapshot {name} {change} {key}")))
+    }
+
+    async fn open_and_read(&mut self, key: &Key, until: Instant) -> Option<Returned> {
+        if self.open.len() == MAX_OPEN_SNAPSHOTS
+            && let Some(oldest) = self.open.pop_front()
+        {
+            self.send_command(&self.api.close.clone(), &oldest.name, until).await;
+        }
+        let name = format!("s{}", LAST_NUMBER.fetch_add(1, Ordering::SeqCst) + 1);
+        if !self.send_command(&self.api.open.clone(), &name, until).await {
+            return None;
+        }
+        let Some(first_result) = self.read_from(&name, key, until).await else {
+            self.send_command(&self.api.close.clone(), &name, until).await;
+            return None;
+        };
+        self.open.push_back(Snapshot { name, key: key.clone(), first_result: first_result.clone() });
+        Some(first_result)
+    }
+
+    /// `None` after an error, and if a missing key can't be told from a snapshot that a restart has ended.
+    async fn read_from(&mut self, name: &str, key: &Key, until: Instant) -> Option<Returned> {
+        let request = self.api.read.clone();
+        let read = Call::Read { key: key.clone() };
+        let Outcome::Ok(result) = self.send(&request, name, &read, until).await else { return None };
+        if result != Returned::Value(Value::Nil) {
+            return Some(result);
+        }
+        let of_unknown = self.send(&request, UNKNOWN_NAME, &read, until).await;
+        let is_rejected = matches!(of_unknown, Outcome::Fail(_)) && !of_unknown.was_not_sent();
+        is_rejected.then_some(result)
+    }
+
+    /// Returns whether it has succeeded.
+    async fn send_command(&mut self, request: &Request, name: &str, until: Instant) -> bool {
+        matches!(self.send(request, name, &command(), until).await, Outcome::Ok(_))
+    }
+
+    async fn send(&mut self, request: &Request, name: &str, call: &Call, until: Instant) -> Outcome {
+        let values = context! { snapshot => name, ..self.client.values.clone() };
+        self.client.send(request, call, &values, until).await
+    }
+}
+
+/// Opening and closing have neither a value nor a result, like a delete.
+pub(super) fn command() -> Call {
+    Call::Delete { key: "".into() }
+}
+
+impl Client for SnapshotClient {
+    fn call<'a>(&'a mut self, call: &'a Call, until: Instant) -> Future<'a, Outcome> {
+        match call {
+            Call::Read { key } => Box::pin(self.read(key, until)),
+            _ => self.client.call(call, until),
+        }
+    }
+
+    fn responding_node(&self) -> Option<usize> {
+        self.client.responding_node()
+    }
+
+    fn is_broken(&self) -> bool {
+        self.client.is_broken()
+    }
+}

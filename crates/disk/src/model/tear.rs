@@ -1,0 +1,93 @@
+//! Which part of the unsynced data survives a power loss.
+//!
+//! If chance decides for each page, a large write never loses exactly one page, or all but one. Those states pass the most checks of a
+//! recovery, so they get a share of their own.
+
+use std::collections::BTreeSet;
+
+use rashomon_core::Rng;
+
+use super::pages::PAGE_BYTES;
+
+/// The share of the files whose pages survive independently of each other.
+const RANDOM_PAGES_PERCENT: u32 = 40;
+/// The chance that the last changed page is the one that differs from the others. It often has the commit record.
+const LAST_PAGE_PERCENT: u32 = 30;
+/// The same for the first one, which often has the header.
+const FIRST_PAGE_PERCENT: u32 = 40;
+
+/// What a power loss does to the unsynced pages of one file. Pages are identified by their offset.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum FileLoss {
+    AllPages,
+    NoPage,
+    RandomPages,
+    /// This page is torn, and the others survive.
+    OnlyPage(u64),
+    /// This page is torn, and the others are lost.
+    AllButPage(u64),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum PageLoss {
+    Lost,
+    Kept,
+    /// Chance decides for each part that the disk writes separately.
+    Torn,
+}
+
+/// The choices of a power loss for one file.
+pub(super) struct Tear<'a> {
+    pub(super) loss: FileLoss,
+    /// See [`Rules::tears_sectors`](super::Rules::tears_sectors).
+    pub(super) tears_sectors: bool,
+    /// Whether that has happened.
+    pub(super) has_torn_sector: bool,
+    pub(super) rng: &'a mut Rng,
+}
+
+impl FileLoss {
+    /// For a file with these unsynced pages.
+    pub(super) fn random(pages: &BTreeSet<u64>, rng: &mut Rng) -> Self {
+        let Some((first, last)) = pages.first().zip(pages.last()) else { return Self::RandomPages };
+        if rng.chance(RANDOM_PAGES_PERCENT) {
+            return Self::RandomPages;
+        }
+        let page = if rng.chance(LAST_PAGE_PERCENT) {
+            *last
+        } else if rng.chance(FIRST_PAGE_PERCENT) {
+            *first
+        } else {
+            rng.pick(&Vec::from_iter(pages.iter().copied()))
+        };
+        let (only, all_but) = (Self::OnlyPage(page), Self::AllButPage(page));
+        rng.pick(&[Self::AllPages, Self::NoPage, only, only, all_but, all_but])
+    }
+
+    pub(super) fn of_page(self, offset: u64) -> PageLoss {
+        match self {
+            Self::RandomPages => PageLoss::Torn,
+            Self::OnlyPage(page) | Self::AllButPage(page) if page == offset => PageLoss::Torn,
+            Self::NoPage | Self::OnlyPage(_) => PageLoss::Kept,
+            Self::AllPages | Self::AllButPage(_) => PageLoss::Lost,
+        }
+    }
+}
+
+impl Tear<'_> {
+    /// One of the lengths that appends have given the file, which are in ascending order. The first one has no append.
+    pub(super) fn length(&mut self, lengths: &[u64]) -> u64 {
+        let (shortest, longest) = (lengths[0], lengths[lengths.len() - 1]);
+        match self.loss {
+            FileLoss::AllPages => shortest,
+            FileLoss::NoPage => longest,
+            FileLoss::RandomPages => self.rng.pick(lengths),
+            FileLoss::OnlyPage(page) | FileLoss::AllButPage(page) => {
+                // Appended data survives in order, so the file ends in the torn page.
+                let mut in_page = lengths.to_vec();
+                in_page.retain(|len| (page..=page + PAGE_BYTES).contains(len));
+                self.rng.pick(if in_page.is_empty() { lengths } else { &in_page })
+            }
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! A server that can't start at all has a wrong description. It must not look like one that a crash in its first start has broken.
+
+use anyhow::{Result, ensure};
+use rashomon_nemesis::rounds::Round;
+use rashomon_plan::Plan;
+use rashomon_report::Verdict;
+
+use super::probes::CONTROL;
+use super::{RunOptions, VirtualRun, simulate};
+use crate::process::ChildRuns;
+use crate::results::RunFolder;
+
+/// If a round has started the nodes and they have never served, fails unless they do after an ordinary setup.
+pub(super) fn check_undisturbed_start(
+    children: &ChildRuns,
+    plan: &Plan,
+    run: &VirtualRun,
+    folder: &RunFolder,
+) -> Result<()> {
+    let verdict = &run.checked.verdict;
+    let has_served = verdict.verdict == Verdict::Valid || verdict.statistics.operations.ok > 0;
+    if !plan.starts_nodes_in_round() || has_served {
+        return Ok(());
+    }
+    let undisturbed = Plan { rounds: vec![Round::new(0)], ..plan.clone() };
+    let folder = RunFolder::create_at(&folder.path().join(CONTROL))?;
+    // After an error, its message names the logs in this folder.
+    let control = simulate(children, &undisturbed, &RunOptions::default(), &folder)?.checked.verdict;
+    ensure!(control.statistics.operations.ok > 0, "no request succeeds, even without faults: {}", control.reason);
+    // Files that remain only take space.
+    let _ = folder.remove();
+    Ok(())
+}

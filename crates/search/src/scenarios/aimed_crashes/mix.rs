@@ -1,0 +1,118 @@
+//! What a run of aimed crashes contains. One shallow bug fails most later rounds, so each run leaves some things out.
+
+use rashomon_nemesis::FaultKind;
+
+use super::activities::Activity;
+use crate::scenarios::draft::{DISK_ERRORS, TEAR};
+use crate::scenarios::{Draft, Event, FaultName};
+
+/// The crashes of a run, each as often as it should be chosen. A kill loses nothing, and `power:unsynced` everything.
+const CRASH_MIXES: [&[&str]; 6] = [&["kill"], &[TEAR], &POWER_LOSSES, &ALL_CRASHES, &ALL_CRASHES, &ALL_CRASHES];
+const POWER_LOSSES: [&str; 3] = [TEAR, TEAR, "power:unsynced"];
+const ALL_CRASHES: [&str; 4] = ["kill", TEAR, TEAR, "power:unsynced"];
+/// The share of the runs that only tear writes at one kind of rare sync. A file grows just a few times, and no other round should miss that.
+const ONLY_TEARS_PERCENT: u32 = 25;
+/// The share of the other runs that have only two kinds of activities. Some bugs need the same one many times.
+const FOCUS_PERCENT: u32 = 20;
+const FOCUSED_GROUPS: usize = 2;
+// The shares of the runs that have each feature.
+const DISK_ERROR_PERCENT: u32 = 25;
+const HOLD_PERCENT: u32 = 80;
+const TOTAL_CRASH_PERCENT: u32 = 35;
+/// If a run has disk errors or holds, this share of its rounds does.
+const ROUND_PERCENT: u32 = 50;
+
+pub(super) struct Mix {
+    /// Each as often as it should be chosen.
+    pub(super) activities: Vec<Activity>,
+    pub(super) crashes: Vec<FaultName>,
+    pub(super) stop: Option<FaultName>,
+    /// Whether all nodes crash when one has reached its file operation, so that none can repair another one.
+    pub(super) crashes_all: bool,
+    has_disk_errors: bool,
+    has_holds: bool,
+    /// The share of the writes that are interrupted at their first sync, when they have the most to lose.
+    pub(super) sync_percent: u32,
+    /// How many writes a round begins with.
+    pub(super) writes: [u16; 3],
+    pub(super) keys: u16,
+    /// New keys let the files grow.
+    pub(super) max_calls_per_key: Option<u32>,
+}
+
+impl Mix {
+    pub(super) fn is_possible(draft: &Draft) -> bool {
+        ALL_CRASHES.iter().chain(&DISK_ERRORS).any(|name| draft.allowed_fault(name).is_some())
+    }
+
+    pub(super) fn random(draft: &mut Draft) -> Self {
+        let mix = Self::of_any_activities(draft);
+        let tear = draft.allowed_fault(TEAR).filter(|_| draft.servers == 1 && !draft.has_named_faults);
+        let Some(tear) = tear.filter(|_| draft.rng.chance(ONLY_TEARS_PERCENT)) else { return mix };
+        let event = draft.rng.pick(&[&Event::LargeSync, &Event::MetadataSync, &Event::MetadataSync]).clone();
+        Self { activities: vec![Activity::RareSync(event)], crashes: vec![tear], has_disk_errors: false, ..mix }
+    }
+
+    fn of_any_activities(draft: &mut Draft) -> Self {
+        let names = if draft.has_named_faults { &ALL_CRASHES } else { draft.rng.pick(&CRASH_MIXES) };
+        let allowed = |names: &[&str]| Vec::from_iter(names.iter().filter_map(|name| draft.allowed_fault(name)));
+        let mut crashes = allowed(names);
+        if crashes.is_empty() {
+            crashes = allowed(&ALL_CRASHES);
+        }
+        let stop = draft.allowed_fault("stop");
+        let can_tear = draft.allowed_fault(TEAR).is_some_and(|tear| crashes.contains(&tear));
+        Self {
+            activities: random_activities(draft, !crashes.is_empty(), can_tear, stop.is_some()),
+            has_disk_errors: draft.has_feature(DISK_ERROR_PERCENT) || crashes.is_empty(),
+            crashes,
+            stop,
+            crashes_all: draft.servers > 1 && draft.rng.chance(TOTAL_CRASH_PERCENT),
+            has_holds: draft.allows(FaultKind::Hold) && draft.rng.chance(HOLD_PERCENT),
+            sync_percent: draft.rng.pick(if can_tear { &[30, 80] } else { &[0] }),
+            writes: draft.rng.pick(&[[1, 1, 2], [1, 3, 6], [1, 3, 6], [2, 8, 30]]),
+            keys: draft.rng.pick(&[1, 2, 2, 3]),
+            max_calls_per_key: draft.rng.pick(&[None, Some(12), Some(40)]),
+        }
+    }
+
+    pub(super) fn crash(&self, draft: &mut Draft) -> Option<FaultName> {
+        (!self.crashes.is_empty()).then(|| self.crashes[draft.rng.below(self.crashes.len())].clone())
+    }
+
+    /// `None` in most rounds.
+    pub(super) fn disk_error(&self, draft: &mut Draft) -> Option<FaultName> {
+        let is_due = self.has_disk_errors && (self.crashes.is_empty() || draft.rng.chance(ROUND_PERCENT));
+        if is_due { draft.fault(&DISK_ERRORS) } else { None }
+    }
+
+    /// One of the first `max` file operations.
+    pub(super) fn file_operation(&self, draft: &mut Draft, max: u16) -> Event {
+        let is_held = self.has_holds && draft.rng.chance(ROUND_PERCENT);
+        draft.file_operation(max, is_held)
+    }
+}
+
+fn random_activities(draft: &mut Draft, has_crashes: bool, can_tear: bool, has_stop: bool) -> Vec<Activity> {
+    use Activity::{CatchUp, CleanStop, Load, Maintenance, RareSync, Recovery, Response, Writes};
+    let mut groups = vec![vec![Writes, Writes, Writes, Response, Response], vec![Load]];
+    if can_tear {
+        groups.push(vec![RareSync(Event::LargeSync), RareSync(Event::MetadataSync)]);
+    }
+    let commands = draft.commands().into_iter().map(Maintenance);
+    groups.extend(commands.map(|command| vec![command; 2]));
+    if has_crashes {
+        groups.push(vec![Recovery, Recovery]);
+    }
+    if has_crashes && draft.plan.voters().len() >= 3 {
+        groups.push(vec![CatchUp, CatchUp]);
+    }
+    if has_crashes && has_stop {
+        groups.push(vec![CleanStop]);
+    }
+    if !draft.has_named_faults && draft.rng.chance(FOCUS_PERCENT) {
+        draft.rng.shuffle(&mut groups);
+        groups.truncate(FOCUSED_GROUPS);
+    }
+    groups.concat()
+}

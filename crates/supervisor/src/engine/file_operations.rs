@@ -1,0 +1,136 @@
+//! Counts the calls that change or sync files, and stops a host before the one that a fault waits for.
+//!
+//! The stack of an interpreter does not show which code makes a call, and Go moves its code between threads. So a *site* is a call on
+//! a kind of file, together with the previous call on that kind of file.
+
+use std::collections::BTreeMap;
+
+use nix::unistd::Pid;
+use rashomon_core::Time;
+
+use super::calls::{Call, nr};
+use super::{Supervisor, call_name};
+use crate::{Breakpoint, HostId, ReachedOperation, SiteCounts};
+
+/// Further sites are not listed. Random names without digits could make them endless.
+const MAX_SITES: usize = 200;
+const OPENS: [u64; 3] = [nr::creat, nr::open, nr::openat];
+
+#[derive(Default)]
+pub(super) struct FileOperations {
+    /// By host and pattern: the number of the last system call.
+    previous_calls: BTreeMap<(HostId, String), u64>,
+    /// By host: the site of its last file operation, with the thread and the number of that call.
+    last_sites: BTreeMap<HostId, (Pid, u64, String)>,
+    pub(super) sites: BTreeMap<String, SiteCounts>,
+}
+
+/// The operations of one host that have counted for its breakpoint.
+#[derive(Default)]
+pub(super) struct AwaitedOperations {
+    kinds: Vec<String>,
+    /// Whether the host has stopped at the last one.
+    is_reached: bool,
+}
+
+impl AwaitedOperations {
+    pub(super) fn reached(&self) -> Option<ReachedOperation> {
+        let kind = self.kinds.last().filter(|_| self.is_reached)?;
+        let count = self.kinds.iter().filter(|other| *other == kind).count();
+        Some(ReachedOperation { kind: kind.clone(), number: count.try_into().ok()? })
+    }
+}
+
+impl Supervisor {
+    /// Until when the thread must wait before this call; `None` if it continues.
+    pub(super) fn stop_at_file_operation(&mut self, call: &Call) -> Option<Time> {
+        let is_counted = self.options.counts_file_operations && self.is_clock_started;
+        if !is_counted || !self.is_under_test(call.host) {
+            return None;
+        }
+        let file = self.changed_file(call)?;
+        let kind = self.file_operations.count(call, &file);
+        let host = self.host_mut(call.host);
+        let Some(Breakpoint::FileOperation { skipped, only, hold }) = &mut host.breakpoint else { return None };
+        if only.is_some_and(|only| only != ReachedOperation::hash_of_kind(&kind)) {
+            return None;
+        }
+        host.awaited_operations.kinds.push(kind);
+        if *skipped > 0 {
+            *skipped -= 1;
+            return None;
+        }
+        let hold = *hold;
+        host.breakpoint = None;
+        host.awaited_operations.is_reached = true;
+        self.file_operations.count_stop(call);
+
+        let place = format!("before {} of {file}", call_name(call.number));
+        let now = self.clock.now();
+        match hold {
+            Some(options) => {
+                self.begin_awaited_hold(call.thread, place, options);
+                Some(self.threads[&call.thread].runs_at)
+            }
+            None => {
+                self.host_mut(call.host).pause(Some(place), now);
+                Some(now)
+            }
+        }
+    }
+}
+
+impl FileOperations {
+    /// Returns the [kind](ReachedOperation::kind) of the call.
+    fn count(&mut self, call: &Call, file: &str) -> String {
+        let pattern = pattern_of(file);
+        let kind = format!("{} of {pattern}", call_name(call.number));
+        let mut site = kind.clone();
+        let previous = self.previous_calls.insert((call.host, pattern), call.number);
+        // What precedes an open belongs to another use of the file.
+        if let Some(previous) = previous.filter(|previous| *previous != call.number && !OPENS.contains(&call.number)) {
+            site += &format!(" after {}", call_name(previous));
+        }
+        if self.sites.len() < MAX_SITES || self.sites.contains_key(&site) {
+            self.sites.entry(site.clone()).or_default().calls += 1;
+        }
+        self.last_sites.insert(call.host, (call.thread, call.number, site));
+        kind
+    }
+
+    /// A breakpoint has stopped the host before this call.
+    pub(super) fn count_stop(&mut self, call: &Call) {
+        if let Some((thread, number, site)) = self.last_sites.get(&call.host)
+            && (*thread, *number) == (call.thread, call.number)
+            && let Some(counts) = self.sites.get_mut(site)
+        {
+            counts.stops += 1;
+        }
+    }
+}
+
+/// Replaces each word that has a digit by `*`, so that all segments of a log count as one file.
+fn pattern_of(name: &str) -> String {
+    let chars = Vec::from_iter(name.chars());
+    let mut pattern = String::new();
+    for word in chars.chunk_by(|a, b| a.is_alphanumeric() == b.is_alphanumeric()) {
+        if word.iter().any(char::is_ascii_digit) {
+            pattern.push('*');
+        } else {
+            pattern.extend(word);
+        }
+    }
+    pattern
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbered_files_have_one_pattern() {
+        assert_eq!(pattern_of("000000000000001a-00000000000003f0.wal"), "*-*.wal");
+        assert_eq!(pattern_of("db.tmp.84213"), "db.tmp.*");
+        assert_eq!(pattern_of("MANIFEST"), "MANIFEST");
+    }
+}
