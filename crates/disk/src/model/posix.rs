@@ -135,7 +135,8 @@ mod tests {
                 let directories = paths.values().copied().filter(|inode| files.entries(*inode).is_ok());
                 let directories = Vec::from_iter(directories.chain([Inode::ROOT]));
                 let mut name = || (rng.pick(&directories), rng.pick(&["a", "b", "c"]));
-                let (from, to) = (name(), name());
+                let from = name();
+                let to = name();
                 let lookup = |files: &FileSystem<Memory>, (directory, name): (Inode, &str)| {
                     files.lookup(directory, name.as_ref()).ok()
                 };

@@ -60,7 +60,8 @@ impl FileLoss {
         } else {
             rng.pick(&Vec::from_iter(pages.iter().copied()))
         };
-        let (only, all_but) = (Self::OnlyPage(page), Self::AllButPage(page));
+        let only = Self::OnlyPage(page);
+        let all_but = Self::AllButPage(page);
         rng.pick(&[Self::AllPages, Self::NoPage, only, only, all_but, all_but])
     }
 
@@ -77,7 +78,8 @@ impl FileLoss {
 impl Tear<'_> {
     /// One of the lengths that appends have given the file, which are in ascending order. The first one has no append.
     pub(super) fn length(&mut self, lengths: &[u64]) -> u64 {
-        let (shortest, longest) = (lengths[0], lengths[lengths.len() - 1]);
+        let shortest = lengths[0];
+        let longest = lengths[lengths.len() - 1];
         match self.loss {
             FileLoss::AllPages => shortest,
             FileLoss::NoPage => longest,
