@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskBehavior {
-    /// What servers write during their first start is only durable after a sync, or after the usual writeback. Otherwise the cluster
+    /// What servers write during their first start is only durable after a sync, or after writeback. Otherwise the cluster
     /// counts as installed long ago.
     UnsyncedFirstStart,
     /// Names have only the promises of POSIX.

@@ -103,7 +103,7 @@ pub trait Configuration {
         &[]
     }
 
-    /// What the system promises to survive in a power loss, besides the usual losses. Runs in virtual time choose among them.
+    /// What the system promises to survive in a power loss, besides the default losses. Runs in virtual time choose among them.
     fn disk_behaviors(&self) -> BTreeSet<DiskBehavior> {
         BTreeSet::new()
     }

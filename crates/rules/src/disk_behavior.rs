@@ -31,7 +31,7 @@ fn of_behavior(behavior: DiskBehavior) -> Remark {
         ),
         DiskBehavior::Posix => remark(
             &model,
-            "A power loss has undone changes of names in any order, or in spite of a sync.",
+            "In this run, a power loss could undo changed names in any order, even if their files were synced.",
             MODEL_ADVICE,
         ),
         DiskBehavior::TornSectors => {

@@ -32,7 +32,7 @@ const CRASH_AFTER_ERROR_PERCENT: u32 = 50;
 /// The share of the disk errors that a clean stop follows. A server may then save state that the error has made wrong.
 const STOP_AFTER_ERROR_PERCENT: u32 = 30;
 const MAX_WRITES_AFTER_ERROR: u64 = 5;
-/// A write has usually been handled by then.
+/// Most servers have handled a write by then.
 const WRITE_TIME: Delay = Delay::Ms(30);
 /// How long a member may take to serve again, before the next round hits it anyway.
 const REJOIN_TIME: Delay = Delay::FailoverPercent(200);
