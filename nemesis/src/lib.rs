@@ -51,5 +51,5 @@ pub use schedule::{
     StepKind, Storms,
 };
 pub use targets::{Clients, Links, NodeGroup, NodeSelector, Selector, Targets};
-pub use trigger::{Event, Trigger, UnknownEvent};
+pub use trigger::{CountedOperations, Event, Trigger, UnknownEvent};
 pub use variant::{Amount, Parameter, Selection, Variant, VariantInfo};

@@ -123,8 +123,12 @@ pub enum NodeChoice {
 pub enum Request {
     /// What a reading client of the workload sends.
     Read,
-    /// A call that changes data.
+    /// A call that adds or replaces data, and that a working system never rejects.
     Write,
+    /// A call that deletes a key or a range; a write if the workload has none.
+    Delete,
+    /// Any call that may change data. That includes a compare-and-set and a dequeue.
+    Change,
 }
 
 /// The state of the links between one node and all others. In virtual time, a closed link holds its messages in order. In real
@@ -315,6 +319,8 @@ impl Request {
         match self {
             Self::Read => "read",
             Self::Write => "write",
+            Self::Delete => "delete",
+            Self::Change => "change",
         }
     }
 }

@@ -73,14 +73,14 @@ pub enum Event {
     /// The node has begun its first sync after it has created, renamed, deleted or resized a file. A power loss can then keep the
     /// data without that change, or the other way around.
     MetadataSync,
-    /// The node is about to change or sync a file: `file-operation:3`, `held-file-operation:3`, or `file-operation:1@rename of *.tmp`.
+    /// The node is about to change or sync a file: `file-operation:3`, `held-file-operation:3`, `file-site:3`, or `file-operation:1@rename of *.tmp`.
     FileOperation {
         /// 1 is its next file operation. In a schedule, each fault has its own if the user has given none.
         number: Option<NonZeroU16>,
         /// Whether only one thread waits there at first, so that the others can act on what is not written yet.
         is_held: bool,
-        /// If set, only operations with this call and this pattern of the file name count.
-        only: Option<String>,
+        /// The operations that `number` refers to.
+        counted: CountedOperations,
     },
     /// A sync of the node has just ended.
     AfterSync,
@@ -102,10 +102,21 @@ pub enum Event {
     },
 }
 
+/// Which file operations an [`Event::FileOperation`] counts.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum CountedOperations {
+    /// Each call that changes or syncs a file.
+    All,
+    /// Only the first call at each site. A hundred writes to the log then count as much as the one rename that follows them.
+    NewSites,
+    /// Those with this call and this pattern of the file name, such as `rename of *.tmp`.
+    Kind(String),
+}
+
 /// The text is not an [`Event`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, file-operation:N, held-file-operation:N, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
+    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, file-operation:N, held-file-operation:N, file-site:N, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
 )]
 pub struct UnknownEvent(String);
 
@@ -144,9 +155,9 @@ impl Event {
             Self::Hold { sites, seed: None, place, function } => {
                 Self::Hold { sites, seed: Some(rng.next_u64() as u32), place, function }
             }
-            Self::FileOperation { number: None, is_held, only: None } => {
+            Self::FileOperation { number: None, is_held, counted: CountedOperations::All } => {
                 let number = NonZeroU16::new(rng.between(1, MAX_RANDOM_OPERATION) as u16);
-                Self::FileOperation { number, is_held, only: None }
+                Self::FileOperation { number, is_held, counted: CountedOperations::All }
             }
             _ => self.clone(),
         }
@@ -161,13 +172,16 @@ impl Event {
     }
 
     fn parse_file_operation(text: &str) -> Option<Self> {
-        let (text, only) = text.split_once('@').map_or((text, None), |(text, only)| (text, Some(only.into())));
-        let without_hold = text.strip_prefix("held-");
-        let number = match without_hold.unwrap_or(text).strip_prefix("file-operation")? {
-            "" => None,
-            rest => Some(rest.strip_prefix(':')?.parse().ok()?),
+        let (text, kind) = text.split_once('@').map_or((text, None), |(text, kind)| (text, Some(kind.into())));
+        let (name, number) = split_number(text, ':')?;
+        let without_hold = name.strip_prefix("held-");
+        let counted = match (without_hold.unwrap_or(name), kind) {
+            ("file-operation", None) => CountedOperations::All,
+            ("file-operation", Some(kind)) => CountedOperations::Kind(kind),
+            ("file-site", None) if number.is_some() => CountedOperations::NewSites,
+            _ => return None,
         };
-        Some(Self::FileOperation { number, is_held: without_hold.is_some(), only })
+        Some(Self::FileOperation { number, is_held: without_hold.is_some(), counted })
     }
 
     /// `None` if it is no hold.
@@ -206,7 +220,7 @@ impl Event {
 }
 
 /// Splits off the number after `mark`, if the text has that mark. `None` if something else follows it.
-fn split_number(text: &str, mark: char) -> Option<(&str, Option<u32>)> {
+fn split_number<N: FromStr>(text: &str, mark: char) -> Option<(&str, Option<N>)> {
     match text.split_once(mark) {
         Some((rest, number)) => Some((rest, Some(number.parse().ok()?))),
         None => Some((text, None)),
@@ -244,10 +258,11 @@ impl fmt::Display for Event {
             Self::Sync => f.write_str("sync"),
             Self::LargeSync => f.write_str("large-sync"),
             Self::MetadataSync => f.write_str("metadata-sync"),
-            Self::FileOperation { number, is_held, only } => {
-                f.write_str(if *is_held { "held-file-operation" } else { "file-operation" })?;
+            Self::FileOperation { number, is_held, counted } => {
+                f.write_str(if *is_held { "held-" } else { "" })?;
+                f.write_str(if *counted == CountedOperations::NewSites { "file-site" } else { "file-operation" })?;
                 number.iter().try_for_each(|number| write!(f, ":{number}"))?;
-                only.iter().try_for_each(|only| write!(f, "@{only}"))
+                if let CountedOperations::Kind(kind) = counted { write!(f, "@{kind}") } else { Ok(()) }
             }
             Self::AfterSync => f.write_str("after-sync"),
             Self::AfterBurst => f.write_str("after-burst"),

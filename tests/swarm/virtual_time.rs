@@ -145,5 +145,6 @@ fn random_faults_wait_for_a_limited_time() {
 fn workloads_that_share_an_interface_share_its_runs() {
     let plans = plans(&options("redis"));
     let with_counters = plans.iter().filter(|plan| plan.workload.name() == "counter").count();
-    assert!((55..105).contains(&with_counters), "{with_counters} of 300");
+    // A third of the seeds that don't take the first workload is 65. An eighth would be 24.
+    assert!((40..90).contains(&with_counters), "{with_counters} of 300");
 }

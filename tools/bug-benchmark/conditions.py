@@ -5,6 +5,7 @@ Tests that need no files come first, because a run whose files are gone must be 
 
 import collections
 import itertools
+import json
 import re
 
 CRASHES = ("kill", "power")
@@ -97,10 +98,21 @@ def behind_after_crash(run):
     return ahead != behind and bool(crash_times(run, behind, time_s)) and not is_ambiguous
 
 
+def repeats_put(run, anomaly):
+    """A watch has reported a put that was acknowledged with an earlier revision. Each value is written only once."""
+    reported = re.search(r'reported the put of \S+ = ("\d+") at revision (\d+), which did not happen', anomaly["explanation"])
+    if not reported:
+        return False
+    value, revision = reported.groups()
+    events = [json.loads(line) for line in run.history if value in line]
+    writes = [event for event in events if event["type"] == "ok" and value in json.dumps(event["value"])]
+    return any(write["result"]["Revision"] < int(revision) for write in writes)
+
+
 def first_member_ahead(run):
     """The time and the node. A single member has no peer to differ from, but it reaches a revision that no request explains."""
     if run.setting("nodes") == "1":
-        unexplained = [anomaly for anomaly in run.anomalies if anomaly["kind"] == "unexplained-revision"]
+        unexplained = [anomaly for anomaly in run.anomalies if anomaly["kind"] == "unexplained-revision" or repeats_put(run, anomaly)]
         return min(((anomaly["operations"][-1]["completed_ns"] / 1e9, "n1") for anomaly in unexplained), default=None)
     divergence = first_divergence(run)
     return divergence and (divergence.time_s, divergence.ahead)

@@ -9,6 +9,8 @@ from dataclasses import replace
 
 from cases import ROOT
 
+CURL_COMMAND = r'begin = ["curl", "--silent", "--fail", "--noproxy", "*", "--request", "\1", "http://{{ ip }}:{{ port }}\2"]'
+
 
 def adapt(case, binary):
     if binary.side != "baseline":
@@ -19,7 +21,7 @@ def adapt(case, binary):
 
 @functools.cache
 def without_unknown_fields(system, binary):
-    """Only handles top-level fields of one line. The copy is next to the original, so that its relative paths work."""
+    """Only handles top-level fields of one line, and fault requests without a body. The copy is next to the original, so that its relative paths work."""
     file, separator, version = system.partition("@")
     path = ROOT / file
     if path.suffix != ".toml":
@@ -27,11 +29,13 @@ def without_unknown_fields(system, binary):
     text = path.read_text()
     schema = json.loads(subprocess.check_output([binary, "schema"]))
     unknown = sorted(set(tomllib.loads(text)) - set(schema["properties"]))
-    if not unknown:
-        return system
-    print(f"the baseline runs {file} without {', '.join(unknown)}", flush=True)
+    if "request" not in schema["definitions"]["CustomFault"]["properties"]:
+        text = re.sub(r'^request = "(\w+) (\S+)"$', CURL_COMMAND, text, flags=re.MULTILINE)
     for field in unknown:
+        print(f"the baseline runs {file} without {field}", flush=True)
         text = re.sub(rf"^{field} = .*\n", "", text, count=1, flags=re.MULTILINE)
+    if text == path.read_text():
+        return system
     copy = path.with_suffix(".baseline.toml")
     copy.write_text(text)
     return f"{copy}{separator}{version}"

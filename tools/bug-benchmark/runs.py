@@ -75,9 +75,14 @@ class Run:
     def logged(self, pattern):
         return any(re.search(pattern, log) for log in self.logs)
 
+    @functools.cached_property
+    def history(self):
+        """The lines, not parsed."""
+        return read_text(next(self.folder.glob("history.jsonl*"))).splitlines()
+
     def faults(self, *kinds):
         events = collections.defaultdict(list)
-        for line in read_text(next(self.folder.glob("history.jsonl*"))).splitlines():
+        for line in self.history:
             if '"nemesis"' in line and (event := json.loads(line))["f"] in kinds:
                 events[event["fault"]].append(event)
         return [

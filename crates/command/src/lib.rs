@@ -32,7 +32,7 @@ pub use environment::{
 pub use guard::Guard;
 pub use limited::{LimitError, with_limits};
 pub use namespace::Namespace;
-pub use node_command::NodeCommand;
+pub use node_command::{NodeCommand, STARTED_MARKER};
 pub use opened::{
     AccessKind, FileAccess, ObservedChild, OpenedFiles, OpenedPath, Peer, TraceEvent, Tracer, observe_children,
     read_memory,

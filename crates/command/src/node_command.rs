@@ -6,6 +6,9 @@ use std::{fmt, fs, iter};
 
 use crate::{RestartRule, quote};
 
+/// The file beside the data folder of a node that has had its first start.
+pub const STARTED_MARKER: &str = "processes.started";
+
 /// The command that starts a node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeCommand {

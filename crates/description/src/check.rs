@@ -11,7 +11,7 @@ use reqwest::Url;
 
 use crate::description::http::{HttpApi, Request};
 use crate::description::{Description, MAX_NODES, Probe, SystemVersion};
-use crate::http::{example_nodes, of_node, try_requests};
+use crate::http::{example_nodes, fault_request, of_node, try_requests};
 use crate::process::ClientTools;
 use crate::template::{NodeValues, Template};
 use crate::{NativeProtocol, Protocol};
@@ -151,6 +151,9 @@ impl Description {
                 .and(self.fault_steps().iter().try_for_each(|(name, step)| template.fault_step(name, step).map(drop)));
             let url = filled.and(template.first_node_url()).map_err(|error| error.to_string())?;
             url.map_or(Ok(()), |url| check_url("first_node_url", &url))?;
+        }
+        for fault in &self.custom_faults {
+            fault_request(self, fault, &example_nodes(self), 0, settings)?;
         }
         (0..nodes.len()).try_for_each(|index| self.check_probes(index, settings))?;
         self.built_in_workloads().try_for_each(|workload| self.check_promises(settings, workload))?;

@@ -54,7 +54,7 @@ pub use built_in_folder::BuiltInFolder;
 pub use catalog::Catalog;
 pub use container_helper::exec_in_container;
 pub use description::{Description, DescriptionError, Protocol};
-pub use node_init::{NodeInit, STARTED_MARKER};
+pub use node_init::NodeInit;
 pub use outcome::{Certainty, short_reason};
 pub use process::{EXIT_CODES_OF_IO, provide_python_package};
 pub use protocol::NativeProtocol;

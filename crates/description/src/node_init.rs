@@ -8,15 +8,13 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
-use rashomon_command::RestartRule;
+use rashomon_command::{RestartRule, STARTED_MARKER};
 use rashomon_sandbox::exit_code;
 use serde::{Deserialize, Serialize};
 
 use crate::description::Restart;
 use crate::template::Command;
 
-/// The file beside the data folder of a node that has had its first start.
-pub const STARTED_MARKER: &str = "processes.started";
 /// A process that exits at once must not use a whole processor.
 const RESTART_PAUSE: Duration = Duration::from_millis(500);
 /// How much of the end of the log is searched for the reason of an exit.

@@ -73,6 +73,11 @@ impl Disk {
         delay.is_some_and(|delay| delay.is_used)
     }
 
+    /// While it is on, no [delayed](Self::delay_syncs) sync takes effect. Turn it off before a program learns that its sync has ended.
+    pub fn suspend_syncs(&self, is_on: bool) {
+        self.shared.lock().syncs.are_suspended = is_on;
+    }
+
     /// Replaces the failures. A sync only fails once more if `sync_error_once` was off in between.
     pub fn set_failures(&self, failures: Failures) {
         self.shared.lock().set_failures(failures);

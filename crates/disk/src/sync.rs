@@ -29,6 +29,8 @@ pub(crate) struct SyncState {
     pub(crate) stall: Option<Duration>,
     pub(crate) delay: Option<SyncDelay>,
     pub(crate) delayed: Vec<DelayedSync>,
+    /// See [`crate::Disk::suspend_syncs`].
+    pub(crate) are_suspended: bool,
     /// The files whose pages were dropped.
     errors: BTreeMap<Inode, WriteBackError>,
 }
@@ -137,6 +139,9 @@ fn sync_storage(shared: &SharedDisk, inodes: &[Inode]) {
 
 impl DiskState {
     pub(crate) fn finish_delayed_syncs(&mut self, now: Time) {
+        if self.syncs.are_suspended {
+            return;
+        }
         for delayed in self.syncs.delayed.extract_if(.., |delayed| delayed.ends_at <= now) {
             self.files.finish_sync(delayed.sync);
         }

@@ -15,9 +15,9 @@ use rashomon_workloads::{Parameters, WorkloadRef};
 use serde_json::Value;
 
 use crate::{
-    CheckResult, ClientConfig, Cluster, DataReuse, Environment, FinishedRun, Future, HealthProbe, Host, Layout,
-    Membership, NodeRole, NodeStatus, Plan, Rules, Setting, Settings, SetupCommand, Simulator, Sizes, StartTask,
-    SystemError, SystemRef, TestCommands, Violation,
+    CheckResult, ClientConfig, Cluster, DataReuse, Environment, FaultSteps, FinishedRun, Future, HealthProbe, Host,
+    Layout, Membership, NodeRole, NodeStatus, Plan, Rules, Setting, Settings, SetupCommand, Simulator, Sizes,
+    StartTask, SystemError, SystemRef, TestCommands, Violation,
 };
 
 /// The abilities of a system. A system names those that it implements:
@@ -379,19 +379,6 @@ pub trait Administration {
     /// # Errors
     /// There is no such version.
     fn in_version(&self, version: Option<&str>) -> Result<SystemRef, SystemError>;
-}
-
-/// The commands of a fault on one host.
-#[derive(Clone, Debug)]
-pub struct FaultSteps {
-    /// They begin the fault, and confirm it.
-    pub begin: Vec<SetupCommand>,
-    /// They end the fault.
-    pub end: Vec<SetupCommand>,
-    /// Whether the server may exit in between. It is started again afterwards.
-    pub may_exit: bool,
-    /// Whether the node is killed and prepared like a new one before `end`.
-    pub erases: bool,
 }
 
 /// Checks the servers while the workload runs.

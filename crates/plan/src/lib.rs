@@ -21,10 +21,12 @@ mod clock_start;
 mod cluster;
 mod earlier_data;
 mod fault_settings;
+mod fault_steps;
 mod final_state;
 mod finished_run;
 mod host_driver;
 mod hosts;
+mod http_request;
 mod initial_data;
 mod liveness;
 mod load;
@@ -45,8 +47,8 @@ mod test_commands;
 mod text;
 
 pub use abilities::{
-    Abilities, Administration, Configuration, Definition, DynamicMembership, FaultSteps, FinalReads, Guarantees,
-    Health, HostVolume, Inspector, Installation, PlantedBugs, Setup, StoppedNode, StoredData, UnfinishedWork,
+    Abilities, Administration, Configuration, Definition, DynamicMembership, FinalReads, Guarantees, Health,
+    HostVolume, Inspector, Installation, PlantedBugs, Setup, StoppedNode, StoredData, UnfinishedWork,
 };
 pub use access::{Access, AccessError, Login, http_client};
 pub use client::{
@@ -56,10 +58,12 @@ pub use clock_start::ClockStart;
 pub use cluster::{Cluster, Host, Layout, SetupCommand, Sizes, StartAction, StartTask};
 pub use earlier_data::EarlierData;
 pub use fault_settings::{FaultSettings, FaultTarget, FaultTrigger};
+pub use fault_steps::{FaultRequest, FaultStep, FaultSteps};
 pub use final_state::{Divergence, FinalState};
 pub use finished_run::{DamagedNode, FinishedRun, MissedFiles, Observations, ProgramResults};
 pub use host_driver::{Driver, DriverKind, InvalidName, SshServer, TargetName};
 pub use hosts::{HostCommands, Hosts};
+pub use http_request::PreparedRequest;
 pub use initial_data::{DataReuse, InitialData};
 pub use liveness::{NotRecovered, Stall, StallExcuse, StalledRequests, Symptom, UnrepeatedRequest};
 pub use load::{AFTER_LAST_FAULT_MS, Burst, VALUE_BYTES, max_value_bytes, values_per_read};

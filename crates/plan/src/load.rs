@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use rashomon_workloads::{
-    APPEND, APPEND_TXN, LOG, MIXED, Pace, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WATCH, WorkloadRef,
+    APPEND, APPEND_TXN, DELETE, LOG, MIXED, Pace, QUEUE, REGISTER, RW_TXN, SET, TOTAL_QUEUE, WATCH, WorkloadRef,
 };
 use serde::{Deserialize, Serialize};
 
@@ -46,7 +46,7 @@ pub fn max_value_bytes(settings: &Settings, workload: WorkloadRef) -> u64 {
 /// About how many values a read returns; `None` if the workload does not support [`VALUE_BYTES`].
 #[must_use]
 pub fn values_per_read(workload: WorkloadRef) -> Option<u64> {
-    if [REGISTER, RW_TXN].contains(&workload) {
+    if [REGISTER, DELETE, RW_TXN].contains(&workload) {
         return Some(1);
     }
     if workload == WATCH {

@@ -96,6 +96,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// What the data folders contain when the clients start; only in virtual time.
     #[serde(default, skip_serializing_if = "InitialData::is_empty")]
     pub initial_data: InitialData,
+    /// Whether the nodes start empty if their aged data can't be cached. Only if the seed has chosen that data, and not the user.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_aging_optional: bool,
     /// The instructions at which threads that wait in a loop let others run. A run in virtual time adds those that it needs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spin_loops: Vec<String>,
@@ -168,6 +171,7 @@ impl SavedPlan {
             disk_behavior: self.disk_behavior,
             clock_start: self.clock_start,
             initial_data: self.initial_data,
+            is_aging_optional: self.is_aging_optional,
             spin_loops: self.spin_loops,
             max_keys,
             max_calls_per_key: self.max_calls_per_key,

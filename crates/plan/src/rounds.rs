@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_core::{HoldSites, NodeId, Time};
 use rashomon_nemesis::faults::partition::Partition;
-use rashomon_nemesis::rounds::{NodeChoice, Round, RoundStep};
+use rashomon_nemesis::rounds::{NodeChoice, Request, Round, RoundStep};
 use rashomon_nemesis::{
     DiskBehavior, Event, ExactTargets, Fault, FaultKind, NodeGroup, ScheduleError, ScheduleOptions,
 };
@@ -217,6 +217,9 @@ impl Plan {
             }
             if matches!(step, RoundStep::Inject { fault, .. } if fault.0.kinds.contains(&FaultKind::Partition)) {
                 return Err("it injects a partition; use the step `gate` instead".into());
+            }
+            if matches!(step, RoundStep::AwaitSuccesses { request: Request::Delete | Request::Change, .. }) {
+                return Err("`await-successes` needs a `read` or a `write`; use `send` for other requests".into());
             }
             if *step == RoundStep::FirstStart && !self.can_start_nodes_at(step) {
                 return Err(

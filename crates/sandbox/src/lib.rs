@@ -76,7 +76,7 @@ pub use packets::HostLink;
 pub use partitions::Links;
 pub use processes::{Processes, SignalError};
 pub use rashomon_command::NodeCommand;
-pub use rashomon_supervisor::{Breakpoint, Disturbance, ReachedOperation, WallClock};
+pub use rashomon_supervisor::{Breakpoint, Disturbance, OperationFilter, ReachedOperation, WallClock};
 pub use sandbox::Sandbox;
 pub use subordinate::{SUBORDINATE_IDS_ADVICE, has_several_users};
 pub use virtual_time::is_in_virtual_time;

@@ -19,6 +19,8 @@ use crate::{EndedRun, KnownFindings, RunRecord, RunStatus, SeriesSummary, Strate
 const MAX_FIRST_ERRORS: u64 = 3;
 /// Later it gives up after this many in a row: the machine has a problem.
 const MAX_CONSECUTIVE_ERRORS: u64 = 10;
+/// Enough to include each frequent scenario.
+const PREVIEWED_SEEDS: u64 = 10;
 
 /// Runs with the same options and different seeds.
 pub struct Swarm {
@@ -111,12 +113,10 @@ impl Swarm {
     fn next_plan(&mut self) -> Option<(u64, Result<Plan, PlanError>)> {
         loop {
             let seed = self.seeds.next()?;
-            let plan = match self.scenario {
-                Some(scenario) => {
-                    scenario_plan(&self.options, scenario, seed, &self.folder_of(seed).unwrap_or_default())
-                }
-                None => random_plan(&self.options, seed),
-            };
+            let plan = self.plan_of(seed);
+            if self.skips_seeds && plan.is_ok() && self.budget.is_new() {
+                self.preview_seeds_after(seed);
+            }
             if self.skips_seeds
                 && let Ok(plan) = &plan
                 && !self.budget.admit(seed, PlanFeatures::of(plan), &self.summary.needed_faults())
@@ -124,6 +124,21 @@ impl Swarm {
                 continue;
             }
             return Some((seed, plan));
+        }
+    }
+
+    fn preview_seeds_after(&mut self, seed: u64) {
+        for offset in 1..=PREVIEWED_SEEDS {
+            if let Ok(plan) = self.plan_of(seed.wrapping_add(offset)) {
+                self.budget.preview(&PlanFeatures::of(&plan));
+            }
+        }
+    }
+
+    fn plan_of(&self, seed: u64) -> Result<Plan, PlanError> {
+        match self.scenario {
+            Some(scenario) => scenario_plan(&self.options, scenario, seed, &self.folder_of(seed).unwrap_or_default()),
+            None => random_plan(&self.options, seed),
         }
     }
 

@@ -56,12 +56,12 @@ pub enum Breakpoint {
     BeforeLargeSync,
     /// The first sync after a file on the disk of the host was created, renamed, deleted or resized has begun.
     BeforeMetadataSync,
-    /// A thread is about to change or sync a file. It needs [`Options::counts_file_operations`](crate::Options::counts_file_operations).
+    /// A thread is about to change or sync a file. It needs [`Options::counted_hosts`](crate::Options::counted_hosts).
     FileOperation {
         /// This many such calls pass before.
         skipped: u16,
-        /// If set, only the calls count whose [kind](ReachedOperation::kind) has this [hash](ReachedOperation::hash_of_kind).
-        only: Option<RunHash>,
+        /// All other calls pass without being counted.
+        filter: OperationFilter,
         /// If set, only that thread is paused, as for [`Self::Hold`].
         hold: Option<HoldOptions>,
     },
@@ -75,6 +75,17 @@ pub enum Breakpoint {
     Hold(HoldOptions),
 }
 
+/// The file operations that count for a breakpoint.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum OperationFilter {
+    /// Each call that changes or syncs a file.
+    All,
+    /// The first call at each site since the breakpoint was set.
+    NewSites,
+    /// The calls whose [kind](ReachedOperation::kind) has this [hash](ReachedOperation::hash_of_kind).
+    Kind(RunHash),
+}
+
 /// The file operation at which a host has stopped.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReachedOperation {
@@ -85,7 +96,7 @@ pub struct ReachedOperation {
 }
 
 impl ReachedOperation {
-    /// For [`Breakpoint::FileOperation`].
+    /// For [`OperationFilter::Kind`].
     #[must_use]
     pub fn hash_of_kind(kind: &str) -> RunHash {
         RunHash::default().with(kind.as_bytes())

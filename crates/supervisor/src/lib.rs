@@ -35,7 +35,8 @@ mod trace;
 mod wall_clock;
 
 pub use control::{
-    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, ReachedOperation, Responses, Traffic,
+    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, OperationFilter, ReachedOperation,
+    Responses, Traffic,
 };
 pub use engine::{CrashSite, supervise};
 pub use isolation::{Core, PrivateFiles};

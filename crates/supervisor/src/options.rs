@@ -33,8 +33,8 @@ pub struct Options {
     pub spin_loops: Vec<CodeSite>,
     /// Whether to record [events](crate::Report::events). It does not change the run.
     pub records_events: bool,
-    /// Whether to list the [sites that change files](crate::Report::file_sites), and to stop there on request.
-    pub counts_file_operations: bool,
+    /// The hosts whose calls that change or sync files are counted, so that a breakpoint can wait for one.
+    pub counted_hosts: Vec<HostId>,
     /// Whether threads can be held. Like the next four options, it only costs time, and changes nothing until a hold is requested.
     pub has_holds: bool,
     /// Whether they can be held in the machine code of servers.
@@ -66,7 +66,7 @@ impl Options {
             spin_limit: Duration::from_secs(10),
             spin_loops: Vec::new(),
             records_events: false,
-            counts_file_operations: false,
+            counted_hosts: Vec::new(),
             has_holds: false,
             holds_in_code: false,
             stops_at_all_calls: false,

@@ -39,7 +39,7 @@ pub struct Report {
     /// In the order in which they began.
     pub holds: Vec<HeldThread>,
     /// The calls that have changed or synced files, by site: `fsync of *.wal after write`. Empty without
-    /// [`Options::counts_file_operations`](crate::Options::counts_file_operations).
+    /// [`Options::counted_hosts`](crate::Options::counted_hosts).
     pub file_sites: BTreeMap<String, SiteCounts>,
     /// The blocks that ran, without those of [`Options::coverage`](crate::Options::coverage); empty without that option.
     pub coverage: Coverage,

@@ -38,7 +38,7 @@ def change():
 
 
 def change_when_clients_run():
-    """Everything before the start of the clients is durable."""
+    """Everything before the start of the clients may count as durable."""
     while globals().get("calls", 0) < 15:
         threading.Event().wait(0.02)
     change()
@@ -51,4 +51,5 @@ else:
         with open(name, "w") as created:
             created.write("abcdef")
         os.setxattr(name, "user.old", b"1")
+    os.sync()
     threading.Thread(target=change_when_clients_run).start()

@@ -5,7 +5,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use rashomon::find_system;
-use rashomon_plan::{InitialData, TestOptions};
+use rashomon_nemesis::FaultKind;
+use rashomon_plan::{FaultTarget, InitialData, TestOptions, max_value_bytes};
 use rashomon_search::random_plan;
 use tempfile::TempDir;
 
@@ -81,11 +82,17 @@ fn bugs_in_compaction_only_show_with_aged_data() {
 fn data_outside_of_the_data_folder_is_not_reported_as_lost() {
     let Some(project) = Project::new() else { return };
     let run = project.test("--initial-data aged:20 --set folder=/tmp");
-    run.output.expect_printed(0, &["the nodes started with empty data folders", "/tmp/log"]);
+    expect_aging_in_run(&run, "/tmp/log");
 
     project.edit("store.toml", r#"["mkdir", "initialized"]"#, r#"["ln", "-s", "/tmp", "link"]"#);
     let run = project.test("--initial-data aged:20 --set folder=link");
-    run.output.expect_printed(0, &["the nodes started with empty data folders", "symbolic link"]);
+    expect_aging_in_run(&run, "symbolic link");
+}
+
+fn expect_aging_in_run(run: &Run, reason: &str) {
+    run.expect_verdict("valid", 0);
+    assert!(run.output.stderr.contains(reason), "{}", run.output);
+    assert_eq!(run.checker("aged data")["verdict"], "valid");
 }
 
 #[test]
@@ -116,6 +123,26 @@ fn a_cached_first_start_serves_other_safe_settings_and_evicts_old_entries() {
     assert_eq!(project.archives().len(), 1);
 }
 
+/// Such a system may keep its data in memory, and the aging would stop all its nodes.
+#[test]
+fn a_search_whose_faults_spare_some_nodes_never_ages_its_data() {
+    let mut options = TestOptions::new(find_system("postgres").unwrap()).simulated();
+    options.faults.target = FaultTarget::Rolling;
+    options.nemesis = Some(vec![FaultKind::Kill]);
+    assert!((5060..5120).all(|seed| random_plan(&options, seed).unwrap().initial_data != InitialData::AGED));
+}
+
+#[test]
+fn aged_data_has_both_deletes_and_large_values() {
+    let mut options = TestOptions::new(find_system("redis").unwrap()).simulated();
+    options.initial_data = Some(InitialData::AGED);
+    for seed in [0, 1000, 2000, 3000] {
+        let plan = random_plan(&options, seed).unwrap();
+        assert_eq!(plan.workload.name(), "delete");
+        assert!(max_value_bytes(&plan.settings, plan.workload) >= 2000);
+    }
+}
+
 #[test]
 fn a_search_ages_its_data_once_and_not_at_its_start() {
     let options = TestOptions::new(find_system("postgres").unwrap()).simulated();
@@ -125,7 +152,7 @@ fn a_search_ages_its_data_once_and_not_at_its_start() {
         let builders = with(data).into_iter().map(|plan| plan.builder_of_initial_data().unwrap());
         BTreeSet::from_iter(builders.map(|builder| serde_json::to_string(&builder).unwrap())).len()
     };
-    assert!(with(InitialData::AGED).iter().all(|plan| plan.seed >= 5060));
+    assert!(with(InitialData::AGED).iter().all(|plan| plan.seed >= 5060 && plan.is_aging_optional));
     assert_eq!(builders(InitialData::AGED), 1);
     // One for each number of nodes.
     assert_eq!(builders(InitialData::Cached), 2);

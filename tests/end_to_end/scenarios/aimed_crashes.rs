@@ -5,10 +5,11 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
-use crate::rashomon::{CommandOutput, Finish, has, has_fuse, rashomon, read_json, split};
+use crate::rashomon::{CommandOutput, Finish, can_install, has, has_fuse, rashomon, read_json, split};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/end_to_end/scenarios");
 const SEARCH: &str = "test ./store.toml --simulate --scenario aimed-crashes --seed 1 --threads 1";
+const TIMED: &str = "test ./store.toml --simulate --seed 1 --clients 1 --rate 50 --time-limit 4s --fault-duration 200ms --fault-gap 500ms";
 
 /// A folder with the server, whose description begins with these further fields.
 struct Project(TempDir);
@@ -16,7 +17,7 @@ struct Project(TempDir);
 impl Project {
     /// `None` if this machine can't run it.
     fn new(fields: &str) -> Option<Self> {
-        if !cfg!(target_arch = "x86_64") || !has(&["python3", "curl"]) || !has_fuse() {
+        if !cfg!(target_arch = "x86_64") || !has(&["python3"]) || !has_fuse() {
             return None;
         }
         let folder = tempfile::tempdir().unwrap();
@@ -28,6 +29,17 @@ impl Project {
 
     fn run(&self, line: &str) -> CommandOutput {
         rashomon(&split(line)).current_dir(&self.0).finish()
+    }
+
+    fn edit(&self, file: &str, old: &str, new: &str) {
+        let path = self.0.path().join(file);
+        let text = fs::read_to_string(&path).unwrap();
+        assert!(text.contains(old), "{file} lacks {old}");
+        fs::write(&path, text.replace(old, new)).unwrap();
+    }
+
+    fn read_result(&self, file: &str) -> String {
+        fs::read_to_string(self.0.path().join("results/latest").join(file)).unwrap()
     }
 
     /// Ends at the first failure.
@@ -88,11 +100,101 @@ fn a_kept_crash_stays_at_its_file_operation_after_an_edit() {
     let kept = fs::read_to_string(project.0.path().join("kept.toml")).unwrap();
     assert!(kept.lines().any(|line| line.contains("file-operation:") && line.contains('@')), "{kept}");
 
-    let server = project.0.path().join("store.py");
     let start = "def compact_in_wrong_order(self):\n";
     let notes = "        for _ in range(9):\n            write_file('notes', 'compacting')\n";
-    fs::write(&server, fs::read_to_string(&server).unwrap().replace(start, &format!("{start}{notes}"))).unwrap();
+    project.edit("store.py", start, &format!("{start}{notes}"));
     project.run("test kept.toml --threads 1").expect_printed(1, &["lost"]);
+}
+
+#[test]
+fn a_kept_crash_in_maintenance_only_passes_if_it_reaches_its_file_operation() {
+    let Some(project) = Project::new("") else { return };
+    let kept = include_str!("kept_compaction.toml");
+    let test = |original: &str| {
+        let text = format!("{kept}{original}");
+        fs::write(project.0.path().join("kept.toml"), text).unwrap();
+        project.run("test kept.toml --threads 1")
+    };
+    test("").expect_code(0);
+    project.edit("store.py", "temporary", "scratch");
+    let plan = &kept[kept.find("[plan]").unwrap()..];
+    let original = plan.replace("[plan", "[original").replace("@write of temporary", "");
+    test(&original).expect_printed(2, &["temporary"]);
+}
+
+#[test]
+fn each_named_maintenance_command_must_succeed_once() {
+    let Some(project) = Project::new("") else { return };
+    project.edit("store.toml", "[[fault]]", "[[fault]]\nname = 'backup'\nbegin = ['false']\nsafe = true\n[[fault]]");
+    let test = format!("{TIMED} --count 2 --threads 1 --nemesis compact");
+    project.run(&test).expect_code(0);
+    project.run(&format!("{test},backup")).expect_printed(2, &["too few runs with a successful backup"]);
+}
+
+#[test]
+fn a_sync_in_progress_does_not_end_before_the_power_loss_after_a_response() {
+    let Some(project) = Project::new("durable_first_start = true") else { return };
+    let test =
+        format!("{TIMED} --nemesis power:unsynced --fault-when after-response --count 2 --threads 1 --shrink-time 0s");
+    project.run(&test).expect_code(0);
+    project.run(&format!("{test} --set bug=background-sync")).expect_printed(1, &["lost"]);
+}
+
+#[test]
+fn a_site_counts_once_however_many_calls_it_has() {
+    let Some(project) = Project::new("") else { return };
+    let copy = "        if self.end % (20 * RECORD_BYTES) == 0:\n            os.sendfile(self.copy, self.log, 0, 1)\n";
+    project.edit("store.py", "        return 200\n", &format!("{copy}        return 200\n"));
+    project.edit(
+        "store.py",
+        "store = Store()",
+        "store = Store()\nstore.copy = os.open('copy', os.O_WRONLY | os.O_CREAT)",
+    );
+    // The first two sites write and sync the log.
+    project.run(&format!("{TIMED} --nemesis kill --fault-when file-site:3")).expect_code(0);
+    assert!(project.read_result("history.jsonl").contains("just before sendfile of copy"));
+}
+
+#[test]
+fn rounds_send_deletes_just_before_their_crashes() {
+    let Some(project) = Project::new("") else { return };
+    if !can_install("redis") {
+        return;
+    }
+    project
+        .run("test redis --simulate --scenario aimed-crashes --workload delete --nemesis kill --seed 1")
+        .expect_code(0);
+    let history = project.read_result("history.jsonl");
+    let starts = Vec::from_iter(history.lines().filter(|line| line.contains("invoke") || line.contains("begin")));
+    let is_aimed_at_delete = |pair: &[&str]| pair[0].contains(r#""f":"delete""#) && pair[1].contains(r#""f":"kill""#);
+    assert!(starts.windows(2).filter(|pair| is_aimed_at_delete(pair)).count() >= 2, "{history}");
+}
+
+#[test]
+fn the_request_of_a_fault_only_counts_with_a_successful_status() {
+    let Some(project) = Project::new("") else { return };
+    let in_real_time = TIMED.replace(" --simulate", "");
+    for (status, code) in [(200, 0), (503, 2)] {
+        project.edit("store.py", "return 200, None", &format!("return {status}, None"));
+        for test in [TIMED, &in_real_time] {
+            project.run(&format!("{test} --nemesis compact")).expect_code(code);
+            assert!(project.read_result("nodes/n1/faults.log").contains(&format!("GET /compact: status {status}")));
+        }
+    }
+}
+
+#[test]
+fn a_wrong_request_of_a_fault_is_reported_before_the_run() {
+    for (fields, error) in [
+        ("request = 'GET http://n1/compact'", "needs a method and a path"),
+        ("request = 'GET /{{ typo }}'", "in the request of the fault compact"),
+        ("request = 'GET /'\nbegin = ['true']", "both `begin` and `request`"),
+        ("body = '{}'\nbegin = ['true']", "no `request`"),
+    ] {
+        let Some(project) = Project::new("") else { return };
+        project.edit("store.toml", r#"request = "GET /compact""#, fields);
+        project.run(SEARCH).expect_error(254, &[error]);
+    }
 }
 
 #[test]

@@ -1,15 +1,19 @@
 """A durable store of sets, with a log and a snapshot. Its argument names one mistake, or is `none`."""
 
+import _thread
 import json
 import os
 import select
 import signal
 import socket
 import sys
+import time
 
 BUG = sys.argv[1]
 # Larger than a page, so that a full disk can cut a record.
 RECORD_BYTES = 5000
+# In virtual time, a thread has begun its sync by then, but rarely finished it.
+THREAD_START_S = 0.0001
 
 
 def sync_directory():
@@ -74,7 +78,11 @@ class Store:
                 raise
             self.end += RECORD_BYTES
             return 500
-        os.fsync(self.log)
+        if BUG == "background-sync":
+            _thread.start_new_thread(os.fsync, (self.log,))
+            time.sleep(THREAD_START_S)
+        else:
+            os.fsync(self.log)
         self.apply(key, element)
         return 200
 

@@ -32,9 +32,15 @@ pub struct Membership {
 pub struct CustomFault {
     /// The name in `--nemesis`.
     pub name: String,
-    /// Begins the fault.
-    #[serde(deserialize_with = "command_line")]
+    /// The command that begins the fault. A fault needs this or `request`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "command_line")]
     pub begin: Vec<String>,
+    /// An HTTP request to the node that begins the fault, such as `POST /compact`. It succeeds with a status from 200 to 299.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<String>,
+    /// A template of the body of `request`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<String>,
     /// Succeeds if the fault has taken effect. It is repeated until then.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "command_line")]
     pub confirm: Vec<String>,
@@ -47,7 +53,7 @@ pub struct CustomFault {
     /// The role of the nodes that it is limited to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
-    /// Whether `begin` and `end` are repeated until they succeed.
+    /// Whether `begin`, `request` and `end` are repeated until they succeed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub retry: bool,
     /// Whether the server may exit during the fault. It is started again after `end`.
@@ -75,6 +81,20 @@ impl CustomFault {
         self.on.as_deref() == Some("leader")
     }
 
+    fn check_begin(&self) -> Result<(), &'static str> {
+        let has_path = |line: &str| line.split_whitespace().nth(1).is_some_and(|path| path.starts_with('/'));
+        match &self.request {
+            None if self.begin.is_empty() => Err("has an empty `begin`: give it a command, or a `request`"),
+            None if self.body.is_some() => Err("has a `body`, but no `request`"),
+            Some(_) if !self.begin.is_empty() => Err("has both `begin` and `request`: remove one of them"),
+            Some(line) if !has_path(line) => Err(
+                "needs a method and a path in `request`, as in \"POST /compact\"; for another port, use a command in `begin`",
+            ),
+            None | Some(_) => Ok(()),
+        }
+    }
+
+    /// Only the commands. The request comes before them.
     pub(crate) fn steps(&self) -> BeginAndEnd {
         let begin = [step(&self.begin, self.retry, self.within_s), step(&self.confirm, true, self.within_s)];
         [begin.into_iter().flatten().collect(), Vec::from_iter(step(&self.end, self.retry, self.within_s))]
@@ -104,8 +124,8 @@ impl Description {
 
     /// Returns what is wrong, as a sentence.
     pub(crate) fn check_faults(&self) -> Result<(), String> {
-        for (index, CustomFault { name, begin, end, role, may_exit, safe, .. }) in self.custom_faults.iter().enumerate()
-        {
+        for (index, fault) in self.custom_faults.iter().enumerate() {
+            let CustomFault { name, end, role, may_exit, safe, .. } = fault;
             let is_taken = ["all", "none"].contains(&name.as_str())
                 || name.parse::<FaultKind>().is_ok()
                 || self.custom_faults[..index].iter().any(|other| other.name == *name);
@@ -117,9 +137,7 @@ impl Description {
                     "a fault is named {name:?}: use lower-case letters, digits and dashes, and a name that no other fault has"
                 ));
             }
-            if begin.is_empty() {
-                return Err(format!("the fault {name} has an empty `begin`"));
-            }
+            fault.check_begin().map_err(|problem| format!("the fault {name} {problem}"))?;
             if *safe && (*may_exit || !end.is_empty()) {
                 return Err(format!(
                     "the fault {name} is `safe`, so it may be interrupted and excuses no exit: remove `end` and `may_exit`, or `safe`"

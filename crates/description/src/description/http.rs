@@ -94,7 +94,7 @@ pub struct SnapshotApi {
 }
 
 /// One request. `"GET /kv/{{ key }}"` is short for `{ request = "GET /kv/{{ key }}" }`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(from = "RequestForm")]
 pub struct Request {
     /// Method and path: a template.
@@ -170,14 +170,7 @@ struct RequestTable {
 impl From<RequestForm> for Request {
     fn from(form: RequestForm) -> Self {
         match form {
-            RequestForm::Short(request) => Self {
-                request,
-                headers: BTreeMap::new(),
-                body: None,
-                value: None,
-                entry: None,
-                status: Statuses::default(),
-            },
+            RequestForm::Short(request) => Self { request, ..Self::default() },
             RequestForm::Long(table) => {
                 let RequestTable { request, headers, body, value, entry, status } = *table;
                 Self { request, headers, body, value, entry, status }

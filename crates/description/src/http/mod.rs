@@ -19,7 +19,7 @@ use std::sync::Arc;
 use minijinja::Value;
 use rashomon_history::ErrorCode::Timeout;
 use rashomon_history::{Call, Outcome, Returned};
-use rashomon_plan::{Client, ClientConfig, Future, PauseGate, http_client};
+use rashomon_plan::{Client, ClientConfig, Future, PauseGate, PreparedRequest, http_client};
 use reqwest::Url;
 use reqwest::header::{LOCATION, TRANSFER_ENCODING};
 use tokio::net::TcpStream;
@@ -28,7 +28,8 @@ use tokio::time::{Instant, timeout_at};
 use crate::description::http::{HttpApi, Request, Statuses};
 use crate::outcome::short_reason;
 use cut_off::PossibleResults;
-use request::PreparedRequest;
+pub(crate) use request::fault_request;
+use request::prepare;
 pub use response::{RESPONSE_BYTES_MAX, TransportFailure, body};
 use response::{Response, StatusMeaning, listed_meaning};
 pub(crate) use snapshots::{SNAPSHOTS, SnapshotClient};
@@ -95,7 +96,7 @@ impl HttpClient {
 
     /// `values` are those of the templates, without those of the call.
     async fn send(&mut self, request: &Request, call: &Call, values: &Value, until: Instant) -> Outcome {
-        let ready = match PreparedRequest::new(&self.api, request, call, self.assigned_address, values) {
+        let ready = match prepare(&self.api, request, call, self.assigned_address, values) {
             Ok(ready) => ready,
             Err(problem) => {
                 self.is_broken = true;
@@ -165,12 +166,7 @@ impl HttpClient {
         let mut others = (1..self.nodes.len()).map(|step| (first + step) % self.nodes.len());
         let mut is_searching = false;
         loop {
-            let request = self.http.request(ready.method.clone(), ready.url.clone()).headers(ready.headers.clone());
-            let request = match ready.body.clone() {
-                Some(body) => request.body(body),
-                None => request,
-            };
-            let response = request.send().await.map_err(TransportFailure::from);
+            let response = ready.send(&self.http).await.map_err(TransportFailure::from);
             let listed = response.as_ref().ok().map(|response| response.status().as_u16());
             let listed = listed.and_then(|status| listed_meaning(status, described, &self.api.status));
             is_searching = listed == Some(StatusMeaning::NotLeader)

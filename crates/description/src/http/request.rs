@@ -1,56 +1,70 @@
 //! Builds the request for a call from the templates of the description.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use minijinja::Value;
 use rashomon_history::Call;
+use rashomon_plan::PreparedRequest;
 use rashomon_template::fill;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Method, Url};
 use serde_json::Value as Json;
 
 use super::values;
+use crate::Description;
+use crate::description::CustomFault;
 use crate::description::http::{HttpApi, Request};
 
-/// A request that is ready to be sent, also a second time to another node.
-#[derive(Clone, PartialEq, Debug)]
-pub(super) struct PreparedRequest {
-    pub(super) method: Method,
-    pub(super) url: Url,
-    pub(super) headers: HeaderMap,
-    pub(super) body: Option<String>,
+/// The request for a call to this node, which has these values. The error says what is wrong with a template.
+pub(super) fn prepare(
+    api: &HttpApi,
+    request: &Request,
+    call: &Call,
+    node: SocketAddr,
+    values: &Value,
+) -> Result<PreparedRequest, String> {
+    let (values, value) = values::of_call(values, call);
+    let line = fill(&request.request, &values::in_url(&values, call))?;
+    let (method, path) = line.split_once(' ').ok_or("it has no path")?;
+    let method: Method = method.parse().map_err(|_| format!("{method:?} is not a method"))?;
+    let url = Url::parse(&format!("http://{node}{}", path.trim())).map_err(|error| error.to_string())?;
+    let body = match &request.body {
+        Some(template) => Some(fill(template, &values)?),
+        None if value == Json::Null || method == Method::GET => None,
+        None => Some(value.to_string()),
+    };
+    let mut headers = HeaderMap::new();
+    if body.is_some() {
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    }
+    for (name, template) in api.headers.iter().chain(&request.headers) {
+        let wrong = |_| format!("the header {name:?} is not possible");
+        let value = HeaderValue::try_from(fill(template, &values)?).map_err(|_| wrong(()))?;
+        headers.insert(HeaderName::try_from(name.as_str()).map_err(|_| wrong(()))?, value);
+    }
+    Ok(PreparedRequest { method, url, headers, body })
 }
 
-impl PreparedRequest {
-    /// The request for a call to this node, which has these values. The error says what is wrong with a template.
-    pub(super) fn new(
-        api: &HttpApi,
-        request: &Request,
-        call: &Call,
-        node: SocketAddr,
-        values: &Value,
-    ) -> Result<Self, String> {
-        let (values, value) = values::of_call(values, call);
-        let line = fill(&request.request, &values::in_url(&values, call))?;
-        let (method, path) = line.split_once(' ').ok_or("it has no path")?;
-        let method: Method = method.parse().map_err(|_| format!("{method:?} is not a method"))?;
-        let url = Url::parse(&format!("http://{node}{}", path.trim())).map_err(|error| error.to_string())?;
-        let body = match &request.body {
-            Some(template) => Some(fill(template, &values)?),
-            None if value == Json::Null || method == Method::GET => None,
-            None => Some(value.to_string()),
-        };
-        let mut headers = HeaderMap::new();
-        if body.is_some() {
-            headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        }
-        for (name, template) in api.headers.iter().chain(&request.headers) {
-            let wrong = |_| format!("the header {name:?} is not possible");
-            let value = HeaderValue::try_from(fill(template, &values)?).map_err(|_| wrong(()))?;
-            headers.insert(HeaderName::try_from(name.as_str()).map_err(|_| wrong(()))?, value);
-        }
-        Ok(Self { method, url, headers, body })
-    }
+/// The call for a request that has neither a value nor a result, like a delete.
+pub(super) fn command() -> Call {
+    Call::Delete { key: "".into() }
+}
+
+/// The `request` of a fault for the node with this index. It has the headers of `[http]`, which may be needed to log in.
+pub(crate) fn fault_request(
+    description: &Description,
+    fault: &CustomFault,
+    nodes: &[SocketAddr],
+    index: usize,
+    settings: &BTreeMap<String, String>,
+) -> Result<Option<PreparedRequest>, String> {
+    let Some(line) = &fault.request else { return Ok(None) };
+    let request = Request { request: line.clone(), body: fault.body.clone(), ..Request::default() };
+    let api = description.http.clone().unwrap_or_default();
+    let values = values::of_node(nodes, index, settings);
+    let prepared = prepare(&api, &request, &command(), nodes[index], &values);
+    prepared.map(Some).map_err(|problem| format!("in the request of the fault {}: {problem}", fault.name))
 }
 
 #[cfg(test)]
@@ -64,8 +78,7 @@ mod tests {
         let request = serde_json::from_value(json!("PUT {{ raw.value.path }}/{{ key }}?id={{ value.id }}")).unwrap();
         let call = Call::custom("put", "a/b#1 %", json!({"id": "x&y+", "path": "/v1/kv"}), false);
         let node = "127.0.0.1:81".parse().unwrap();
-        let prepared =
-            PreparedRequest::new(&HttpApi::default(), &request, &call, node, &minijinja::context! {}).unwrap();
+        let prepared = prepare(&HttpApi::default(), &request, &call, node, &minijinja::context! {}).unwrap();
         assert_eq!(prepared.url.as_str(), "http://127.0.0.1:81/v1/kv/a%2Fb%231%20%25?id=x%26y%2B");
         assert!(prepared.body.unwrap().contains("x&y+"));
     }

@@ -13,6 +13,7 @@ use rashomon_plan::{Client, Future};
 use tokio::time::Instant;
 
 use super::HttpClient;
+use super::request::command;
 use crate::description::http::{Request, SnapshotApi};
 
 /// The setting that turns them off. An open snapshot keeps a server from reusing space, so some runs must do without.
@@ -113,11 +114,6 @@ impl SnapshotClient {
         let values = context! { snapshot => name, ..self.client.values.clone() };
         self.client.send(request, call, &values, until).await
     }
-}
-
-/// Opening and closing have neither a value nor a result, like a delete.
-pub(super) fn command() -> Call {
-    Call::Delete { key: "".into() }
 }
 
 impl Client for SnapshotClient {

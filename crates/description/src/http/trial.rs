@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 
 use minijinja::{Value, context};
 use rashomon_history::Call;
+use rashomon_plan::PreparedRequest;
 use serde_json::json;
 
-use super::request::PreparedRequest;
-use super::snapshots::command;
+use super::request::{command, prepare};
 use super::values::{example_nodes, of_node};
 use crate::Description;
 use crate::description::http::{HttpApi, Request};
@@ -27,12 +27,11 @@ pub(crate) fn try_requests(
     let has_keys = description.built_in_workloads().any(|workload| !workload.has_transactions());
     for (name, request) in api.requests() {
         if description.defines_operation(name) {
-            try_custom(description, name, |call| PreparedRequest::new(api, request, call, nodes[0], &node))?;
+            try_custom(description, name, |call| prepare(api, request, call, nodes[0], &node))?;
             continue;
         }
         let build = |key: &str, number: i64| {
-            let ready =
-                example(name, key, number).and_then(|call| PreparedRequest::new(api, request, &call, nodes[0], &node));
+            let ready = example(name, key, number).and_then(|call| prepare(api, request, &call, nodes[0], &node));
             ready.map_err(|problem| {
                 format!(
                     "in http.{name}: {problem}; there are key, value (of cas also from and to, of ranges end, of locks owner, permits and \
@@ -60,7 +59,7 @@ fn try_snapshot(api: &HttpApi, name: &str, request: &Request, address: SocketAdd
     let build = |snapshot: &str, key: &str| {
         let call = if name == "read" { Call::Read { key: key.into() } } else { command() };
         let values = context! { snapshot => snapshot, ..node.clone() };
-        let prepared = PreparedRequest::new(api, request, &call, address, &values);
+        let prepared = prepare(api, request, &call, address, &values);
         prepared.map_err(|problem| format!("in http.snapshots.{name}: {problem}"))
     };
     let first = build("s1", "r1")?;

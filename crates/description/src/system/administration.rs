@@ -1,18 +1,22 @@
 //! The commands with which faults change a described cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::PoisonError;
+use std::time::Duration;
 
 use rashomon_core::NodeId;
 use rashomon_nemesis::{NodeGroup, NodeSelector};
 use rashomon_plan::{
-    Administration, Cluster, FaultSteps, Host, Plan, Settings, SystemError, SystemRef, is_version, split_version,
+    Administration, Cluster, FaultRequest, FaultStep, FaultSteps, Host, Plan, Settings, SystemError, SystemRef,
+    is_version, split_version,
 };
 use rashomon_workloads::WorkloadRef;
 
 use super::DescribedSystem;
-use crate::description::Step;
+use crate::description::{CustomFault, Step};
+use crate::http::fault_request;
 use crate::template::{NodeValues, Template};
 
 /// The nodes of each custom fault. Each step of a round needs them, and a template may take a new process.
@@ -21,6 +25,23 @@ pub(super) struct CustomTargets {
     /// The settings, the workload and the number of servers.
     inputs: (Settings, WorkloadRef, u16),
     targets: BTreeMap<String, NodeSelector>,
+}
+
+impl DescribedSystem {
+    fn request_step(
+        &self,
+        cluster: &Cluster<'_>,
+        host: &Host,
+        fault: &CustomFault,
+    ) -> Result<Option<FaultStep>, String> {
+        let plan = cluster.plan;
+        let servers = cluster.hosts.iter().take(plan.layout().servers.into());
+        let nodes = Vec::from_iter(servers.map(|host| SocketAddr::new(host.ip, plan.system.port(plan, host.node))));
+        let request = fault_request(&self.description, fault, &nodes, host.node.index(), plan.settings.as_map())?;
+        let Some(request) = request else { return Ok(None) };
+        let within = Duration::from_secs(fault.within_s);
+        Ok(Some(FaultStep::Request(FaultRequest { node: host.node, request, retries: fault.retry, within })))
+    }
 }
 
 impl Administration for DescribedSystem {
@@ -56,6 +77,7 @@ impl Administration for DescribedSystem {
     }
 
     fn steps(&self, cluster: &Cluster<'_>, host: &Host, name: Option<&str>) -> Result<FaultSteps, SystemError> {
+        let mut request = None;
         let ([begin, end], may_exit, erases) = match name {
             None => {
                 let membership = self.description.membership.as_ref().ok_or("the description has no [membership]")?;
@@ -64,6 +86,7 @@ impl Administration for DescribedSystem {
             Some(name) => {
                 let fault = self.description.custom_faults.iter().find(|fault| fault.name == name);
                 let fault = fault.ok_or_else(|| format!("the description has no fault {name}"))?;
+                request = self.request_step(cluster, host, fault)?;
                 (fault.steps(), fault.may_exit, false)
             }
         };
@@ -72,9 +95,10 @@ impl Administration for DescribedSystem {
         let commands = |steps: Vec<Step>| -> Result<Vec<_>, SystemError> {
             let filled =
                 steps.iter().filter_map(|step| template.fault_step(name.unwrap_or("membership"), step).transpose());
-            filled.map(|step| self.setup_command(programs, step?, host)).collect()
+            filled.map(|step| self.setup_command(programs, step?, host).map(FaultStep::Command)).collect()
         };
-        Ok(FaultSteps { begin: commands(begin)?, end: commands(end)?, may_exit, erases })
+        let begin = request.into_iter().chain(commands(begin)?).collect();
+        Ok(FaultSteps { begin, end: commands(end)?, may_exit, erases })
     }
 
     fn in_version(&self, version: Option<&str>) -> Result<SystemRef, SystemError> {

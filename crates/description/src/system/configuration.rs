@@ -13,7 +13,6 @@ use rashomon_workloads::{DISCOVERY, WorkloadRef};
 use super::{DescribedSystem, LIST_DELAY, test_commands};
 use crate::description::DiskModel;
 use crate::http::SNAPSHOTS;
-use crate::template::variables::words_in_tags;
 use crate::{Description, NativeProtocol, Protocol};
 
 /// Less than a page, and many pages. ZooKeeper rejects a megabyte.
@@ -88,8 +87,8 @@ impl Configuration for DescribedSystem {
         // The commands of an administrator or of an image may write files that no server is responsible for.
         let has_other_writers = !description.setup.is_empty() || description.composed.is_some();
         // Such a command creates its data only once, however early it is interrupted.
-        let has_first_command = || words_in_tags(description).iter().any(|word| word == "first_start");
-        if !description.durable_first_start && !has_other_writers && !has_first_command() {
+        let has_first_command = self.template_names().words.contains("first_start");
+        if !description.durable_first_start && !has_other_writers && !has_first_command {
             behaviors.insert(DiskBehavior::UnsyncedFirstStart);
         }
         behaviors

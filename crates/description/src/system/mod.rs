@@ -61,6 +61,7 @@ pub struct DescribedSystem {
     parts: BTreeMap<String, DescribedSystem>,
     /// The names of the settings that only servers read. Finding them is slow, and each plan needs them many times.
     server_settings: OnceLock<Vec<String>>,
+    template_names: OnceLock<used_settings::TemplateNames>,
     last_targets: Mutex<Option<administration::CustomTargets>>,
     programs: OnceLock<Programs>,
     client_tools: OnceLock<ClientTools>,
@@ -103,6 +104,7 @@ impl DescribedSystem {
             is_built_in,
             built_in_folder: None,
             server_settings: OnceLock::new(),
+            template_names: OnceLock::new(),
             last_targets: Mutex::default(),
             programs,
             client_tools,

@@ -1,5 +1,7 @@
 //! Finds out what uses a setting: templates, programs, native clients, or the workload.
 
+use std::collections::BTreeSet;
+
 use rashomon_plan::{TEST_COMMANDS, VALUE_BYTES, values_per_read};
 use rashomon_workloads::{DISCOVERY, WorkloadRef};
 use serde::Serialize;
@@ -13,7 +15,22 @@ use crate::{Description, NativeProtocol, Protocol};
 /// What the clients of all lock services read.
 const LOCK_SETTINGS: [&str; 4] = ["ttl", "careful", "fencing", "work_ms"];
 
+/// The names in all templates of a description. Finding them is slow, and a search makes a plan for each seed that it skips.
+#[derive(Debug)]
+pub(super) struct TemplateNames {
+    /// See [`words_in_tags`].
+    pub(super) words: BTreeSet<String>,
+    settings: BTreeSet<String>,
+}
+
 impl DescribedSystem {
+    pub(super) fn template_names(&self) -> &TemplateNames {
+        self.template_names.get_or_init(|| TemplateNames {
+            words: words_in_tags(&self.description).into_iter().collect(),
+            settings: named_settings(&self.description),
+        })
+    }
+
     pub(super) fn is_server_setting(&self, name: &str) -> bool {
         let Description { protocol, processes, files, init, setup, http, consistency, .. } = &self.description;
         if self.is_setting_of_part(name) {
@@ -21,8 +38,8 @@ impl DescribedSystem {
         }
         // Client programs get all settings.
         *protocol != Protocol::Process
-            && names_setting(&(processes, files, init, setup), name)
-            && !names_setting(&(http, consistency, Vec::from_iter(self.description.probes())), name)
+            && named_settings(&(processes, files, init, setup)).contains(name)
+            && !named_settings(&(http, consistency, Vec::from_iter(self.description.probes()))).contains(name)
     }
 
     /// False only if the setting certainly has no effect.
@@ -53,15 +70,17 @@ impl DescribedSystem {
     }
 
     fn templates_may_read(&self, name: &str) -> bool {
+        let TemplateNames { words, settings } = self.template_names();
         // `settings` alone is an index or a loop.
-        let is_indirect = |word: &String| word == "settings" || (word == "ttl_ms" && name == "ttl");
-        names_setting(&self.description, name) || words_in_tags(&self.description).iter().any(is_indirect)
+        let is_indirect = words.contains("settings") || (words.contains("ttl_ms") && name == "ttl");
+        settings.contains(name) || is_indirect
     }
 }
 
-/// Whether a template in these parts of a description contains the setting.
-fn names_setting(parts: &impl Serialize, name: &str) -> bool {
+/// The settings that the templates in these parts of a description contain.
+fn named_settings(parts: &impl Serialize) -> BTreeSet<String> {
     let text = serde_json::to_string(parts).unwrap_or_default();
-    let mut rests = text.split("settings.").skip(1);
-    rests.any(|rest| rest.split(|c: char| !c.is_alphanumeric() && c != '_').next() == Some(name))
+    let rests = text.split("settings.").skip(1);
+    let names = rests.filter_map(|rest| rest.split(|c: char| !c.is_alphanumeric() && c != '_').next());
+    names.map(String::from).collect()
 }

@@ -152,12 +152,23 @@ impl TestOptions {
         if self.has_all_faults { None } else { self.nemesis.as_deref() }
     }
 
-    /// The names of the chosen kinds of faults that must take effect in some run of a series.
+    /// The chosen faults that must take effect in some run of a series: kinds, and maintenance such as `custom:compact`.
     #[must_use]
     pub fn required_faults(&self) -> Vec<String> {
         // As in a single run, a partition need not drop packets of nodes that have no reason to talk to each other.
         let is_required = |kind: &&FaultKind| **kind != FaultKind::Partition || self.system.info().nodes_need_peers;
-        self.named_faults().unwrap_or_default().iter().filter(is_required).map(ToString::to_string).collect()
+        let kinds = self.named_faults().unwrap_or_default().iter().filter(is_required);
+        kinds.map(ToString::to_string).chain(self.named_maintenance()).collect()
+    }
+
+    /// Only these custom faults can fail without making their run unknown. A regression test may interrupt them on purpose.
+    fn named_maintenance(&self) -> Vec<String> {
+        let Some(administration) = self.system.abilities().administration else { return Vec::new() };
+        if self.environment != Environment::VirtualTime || self.regression_test.is_some() {
+            return Vec::new();
+        }
+        let custom = self.faults.variants.iter().filter(|variant| variant.kind == FaultKind::Custom);
+        custom.filter(|variant| administration.is_safe(&variant.name)).map(ToString::to_string).collect()
     }
 
     /// The kinds of faults that are possible with these options.
@@ -242,6 +253,7 @@ impl TestOptions {
             disk_behavior: self.declared_disk_model(),
             clock_start: self.effective_clock_start()?,
             initial_data: self.initial_data.unwrap_or_default(),
+            is_aging_optional: false,
             spin_loops: Vec::new(),
             max_keys: None,
             max_calls_per_key: None,

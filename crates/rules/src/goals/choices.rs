@@ -18,6 +18,10 @@ fn observed(name: String, is_observed: bool) -> Goal {
     Goal::of_run(GoalId::Observed(name), Required::Never, is_observed)
 }
 
+pub(crate) fn successful_maintenance(name: &str) -> GoalId {
+    GoalId::Observed(format!("a successful {name}"))
+}
+
 /// The safe workloads, settings and maintenance.
 fn of_configuration(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
     let plan = &run.plan;
@@ -41,7 +45,7 @@ fn of_configuration(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal> {
     }
     for name in plan.maintenance().into_keys() {
         let has_run = faults.iter().any(|fault| fault.took_effect() && fault.custom_name() == Some(&name));
-        goals.push(observed(format!("a successful {name}"), has_run));
+        goals.push(Goal::of_run(successful_maintenance(&name), Required::Never, has_run));
     }
     goals
 }

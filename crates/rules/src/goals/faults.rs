@@ -20,7 +20,10 @@ pub(super) fn of_kinds(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Goal>
     let mut goals = Vec::new();
     for kind in FaultKind::ALL {
         let injected = of_kind(faults, kind);
-        let confirmed = injected.iter().filter(|fault| fault.took_effect()).count();
+        let mut confirmed = injected.iter().filter(|fault| fault.took_effect()).count();
+        if kind == FaultKind::Custom {
+            confirmed = confirmed.max(super::rounds::interrupted_commands(run));
+        }
         if plan.nemesis.contains(&kind) || !injected.is_empty() {
             let goal = Goal::new(GoalId::Fault(kind), requirement(run, kind, faults), confirmed, injected.len());
             goals.push(goal.if_missed(reason_for_no_effect(plan, kind, &injected)));

@@ -14,6 +14,7 @@ use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{Goal, Required};
 
 pub(crate) use checks::{of_checks, of_properties};
+pub(crate) use choices::successful_maintenance;
 pub(crate) use faults::ineffective_faults;
 pub(crate) use not_tested::not_tested;
 pub(crate) use regression::kept_check;
@@ -37,6 +38,7 @@ pub(crate) fn of_activity(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<Go
     goals.extend_from_slice(&run.observed.file_sites);
     goals.extend(faults::of_effects(run, faults));
     goals.extend(rounds::goal(run));
+    goals.extend(rounds::named_operations(run));
     goals.extend(requests::of_groups(run));
     goals.extend(regression::awaited_events(run, faults));
     goals.extend(regression::timely_writes(run, faults));

@@ -1,7 +1,9 @@
 //! Rounds only test something if the cluster makes the progress that they wait for.
 
-use rashomon_nemesis::FaultKind;
+use std::collections::BTreeMap;
+
 use rashomon_nemesis::rounds::{Round, RoundStep};
+use rashomon_nemesis::{CountedOperations, Event, FaultKind};
 use rashomon_plan::{FinishedRun, StepIndex};
 use rashomon_verdict::{Goal, GoalId, Required};
 
@@ -18,6 +20,47 @@ pub(super) fn goal(run: &FinishedRun) -> Option<Goal> {
         Goal::new(GoalId::CompleteRounds, Required::Always, complete, planned)
     };
     Some(goal.if_missed(first_missed_step(run)))
+}
+
+/// The file operations that a regression test names. Its original plan only counts operations, so those rounds are complete even if
+/// their crash has moved to a harmless place.
+pub(super) fn named_operations(run: &FinishedRun) -> Vec<Goal> {
+    let mut reached = BTreeMap::<String, bool>::new();
+    for (round, planned) in run.plan.rounds.iter().enumerate() {
+        for (step, awaited) in planned.steps.iter().enumerate() {
+            let index = StepIndex { round, step };
+            if let RoundStep::AwaitEvent { event, .. } = awaited
+                && matches!(event, Event::FileOperation { counted: CountedOperations::Kind(_), .. })
+                && run.plan.requires(index)
+            {
+                *reached.entry(format!("the event {event}")).or_default() |= has_reached_operation(run, index);
+            }
+        }
+    }
+    let advice = "if the server now uses other files or calls, edit that step, or give it `optional = true`";
+    let goal =
+        |(name, is_reached)| Goal::of_run(GoalId::Observed(name), Required::InSearch, is_reached).if_missed(advice);
+    reached.into_iter().map(goal).collect()
+}
+
+/// How many custom faults of a regression test got as far as the file operation of its crash. They can never succeed.
+pub(super) fn interrupted_commands(run: &FinishedRun) -> usize {
+    if run.plan.kept_failure.is_none() {
+        return 0;
+    }
+    let mut count = 0;
+    for (round, planned) in run.plan.rounds.iter().enumerate() {
+        for (step, injected) in planned.steps.iter().enumerate() {
+            let is_command =
+                matches!(injected, RoundStep::Inject { fault, .. } if fault.0.kinds == [FaultKind::Custom]);
+            count += usize::from(is_command && has_reached_operation(run, StepIndex { round, step: step + 1 }));
+        }
+    }
+    count
+}
+
+fn has_reached_operation(run: &FinishedRun, index: StepIndex) -> bool {
+    run.observed.rounds.get(index.round).is_some_and(|played| played.pinned_events.contains_key(&index.step))
 }
 
 /// The reason why a round was incomplete.

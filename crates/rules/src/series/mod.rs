@@ -139,9 +139,13 @@ impl SeriesSummary {
         }
     }
 
-    /// Requires that each of these fault kinds takes effect in some run, because the user has asked for them.
-    pub fn require_faults(&mut self, kinds: &[String]) {
-        for kind in kinds.iter().filter_map(|name| name.parse::<FaultKind>().ok()) {
+    /// Requires that each of these faults takes effect in some run, because the user has asked for them.
+    pub fn require_faults(&mut self, names: &[String]) {
+        for name in names.iter().filter_map(|name| name.strip_prefix("custom:")) {
+            let goal = Goal::new(crate::goals::successful_maintenance(name), Required::Always, 0, 0);
+            self.goals.add(0, &goal.if_missed("make more runs, or read faults.log of a node in a single run"));
+        }
+        for kind in names.iter().filter_map(|name| name.parse::<FaultKind>().ok()) {
             self.goals.add(0, &Goal::new(GoalId::Fault(kind), Required::Always, 0, 0));
         }
     }

@@ -11,6 +11,7 @@ mod final_results;
 mod last_values;
 mod liveness;
 mod old_reads;
+mod ordered_call;
 mod pacer;
 mod padded_values;
 mod rejections;

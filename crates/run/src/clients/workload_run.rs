@@ -8,7 +8,6 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use rashomon_core::{NodeId, Time};
 use rashomon_history::{Call, ErrorCode, Outcome, ProcessId, Recorder, Value};
-use rashomon_nemesis::rounds::Request;
 use rashomon_plan::{FinalRead, Plan};
 use rashomon_workloads::{Generator, Role};
 use tokio::sync::watch;
@@ -21,6 +20,7 @@ use crate::clients::final_results::FinalResults;
 use crate::clients::last_values::LastValues;
 use crate::clients::liveness::Liveness;
 use crate::clients::old_reads::OldReads;
+use crate::clients::ordered_call::ordered_call;
 use crate::clients::pacer::{Pacer, RETRY_PAUSE};
 use crate::clients::rejections::Rejections;
 use crate::clients::written_keys::WrittenKeys;
@@ -32,8 +32,6 @@ const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);
 const INVALID_RESPONSES_MAX: u32 = 5;
 /// See [`Plan::read_timeout_ms`]. The other reads still observe late responses.
 const READS_PER_SHORT_READ: u64 = 3;
-/// How many calls of the generator are dropped to find the write that a round wants.
-const MAX_SKIPPED_CALLS: u32 = 50;
 /// Timers round up to whole milliseconds, and the times of a script were recorded after such a timer.
 const TIMER_ROUNDING_US: u64 = 999;
 
@@ -432,13 +430,7 @@ impl ClientLoop {
     }
 
     async fn send_ordered(&mut self, workload: &WorkloadRun, order: Order, stop: &Stop) -> Result<()> {
-        let call = workload.generate(|generator| match order.request {
-            Request::Read => generator.next_call(self.number, Role::Reader),
-            Request::Write => {
-                let mut calls = (0..MAX_SKIPPED_CALLS).map(|_| generator.next_call(self.number, Role::Writer));
-                calls.find(Call::is_write).unwrap_or_else(|| generator.next_call(self.number, Role::Writer))
-            }
-        })?;
+        let call = workload.generate(|generator| ordered_call(generator, self.number, order.request))?;
         let reconnect_until = Instant::now() + order.reconnect_time;
         let outcome = loop {
             let outcome = workload.operation(&mut self.process, &mut self.client, &call, order.timeout, false).await?;

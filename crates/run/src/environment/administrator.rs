@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use crate::clients::system_error;
 use anyhow::{Context, Result};
 use rashomon_core::NodeId;
-use rashomon_plan::{Cluster, Environment, FaultSteps, Host, Plan, SetupCommand};
+use rashomon_plan::{Cluster, Environment, FaultStep, FaultSteps, Host, Plan};
 use rashomon_sandbox::Sandbox;
 use tokio::runtime::Handle;
 
 use super::data_archive::clear_folder;
+use super::fault_request::run_request;
 use super::setup::{node_command, prepare_node, run_step};
 
 /// The file beside the log of a node with the output of the commands of faults.
@@ -79,8 +80,18 @@ impl Administrator {
         administration.steps(&cluster, &self.hosts[node.index()], name).map_err(|error| system_error(&error))
     }
 
-    pub(super) fn run(&self, sandbox: &Sandbox, steps: &[SetupCommand]) -> Result<()> {
-        steps.iter().try_for_each(|step| self.runtime.block_on(run_step(step, sandbox, FAULT_LOG)).map(drop))
+    pub(super) fn run(&self, sandbox: &Sandbox, steps: &[FaultStep]) -> Result<()> {
+        steps.iter().try_for_each(|step| match step {
+            FaultStep::Command(step) => self.runtime.block_on(run_step(step, sandbox, FAULT_LOG)).map(drop),
+            FaultStep::Request(step) => {
+                let log = sandbox.log(step.node)?.with_file_name(FAULT_LOG);
+                self.runtime.block_on(run_request(step, &log))
+            }
+        })
+    }
+
+    pub(super) fn runtime(&self) -> &Handle {
+        &self.runtime
     }
 
     fn cluster(&self, node: NodeId) -> Cluster<'_> {

@@ -5,6 +5,7 @@ mod cluster;
 mod damage;
 mod data_archive;
 mod exits;
+mod fault_request;
 mod hosts;
 mod injector;
 mod private_files;

@@ -4,8 +4,7 @@ use std::fs;
 
 use anyhow::{Context, Result};
 use futures_util::future::try_join_all;
-use rashomon_command::NodeCommand;
-use rashomon_description::STARTED_MARKER;
+use rashomon_command::{NodeCommand, STARTED_MARKER};
 use rashomon_plan::{Cluster, Host, InitialData};
 use rashomon_sandbox::Sandbox;
 

@@ -30,7 +30,7 @@ pub(super) const INIT_LOG: &str = "init.log";
 /// How often a condition is checked.
 pub(super) const CHECK_EVERY: Duration = Duration::from_millis(10);
 /// The pause before a command or a connection is tried again.
-const RETRY_AFTER: Duration = Duration::from_millis(250);
+pub(super) const RETRY_AFTER: Duration = Duration::from_millis(250);
 /// How long the other nodes wait for the first one.
 const FIRST_NODE_DEADLINE: Duration = Duration::from_secs(5);
 /// How much of the output of a command is searched for the version.

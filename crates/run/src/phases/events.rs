@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use rashomon_core::{Environment, NodeId};
 use rashomon_disk::Disk;
-use rashomon_nemesis::{Event, EventPoll, EventSource, Targets};
-use rashomon_sandbox::{Breakpoint, Node, ReachedOperation};
+use rashomon_nemesis::{CountedOperations, Event, EventPoll, EventSource, Targets};
+use rashomon_sandbox::{Breakpoint, Node, OperationFilter, ReachedOperation};
 
 use super::Run;
 
@@ -58,10 +58,14 @@ impl Run<'_> {
                 Some(options) => self.watch_for_breakpoint(Breakpoint::Hold(options), nodes),
                 None => Box::new(|| None),
             },
-            Event::FileOperation { number, only, .. } => {
+            Event::FileOperation { number, counted, .. } => {
                 let breakpoint = Breakpoint::FileOperation {
                     skipped: number.map_or(0, |number| number.get() - 1),
-                    only: only.as_deref().map(ReachedOperation::hash_of_kind),
+                    filter: match counted {
+                        CountedOperations::All => OperationFilter::All,
+                        CountedOperations::NewSites => OperationFilter::NewSites,
+                        CountedOperations::Kind(kind) => OperationFilter::Kind(ReachedOperation::hash_of_kind(kind)),
+                    },
                     hold: event.hold_at_operation(),
                 };
                 self.watch_for_breakpoint(breakpoint, nodes)
@@ -93,7 +97,7 @@ impl Run<'_> {
             let pinned = node.reached_operation().map(|ReachedOperation { kind, number }| Event::FileOperation {
                 number: NonZeroU16::new(number),
                 is_held: matches!(breakpoint, Breakpoint::FileOperation { hold: Some(_), .. }),
-                only: Some(kind),
+                counted: CountedOperations::Kind(kind),
             });
             Some(EventSource { node: node.id(), place: node.breakpoint_place(), pinned })
         })

@@ -15,7 +15,7 @@ use crate::moved_project::description_file;
 const DEFAULT_FOLDER: &str = "regressions";
 const MAX_NAME_WORDS: usize = 8;
 /// The fields of a plan that follow from the others, or that only hold for one run or one build.
-const OMITTED: [&str; 10] = [
+const OMITTED: [&str; 11] = [
     "plan_version",
     "rashomon_version",
     "system",
@@ -24,6 +24,7 @@ const OMITTED: [&str; 10] = [
     "spin_loops",
     "long_run",
     "is_shrunk",
+    "is_aging_optional",
     "kept_failure",
     "command",
 ];

@@ -207,6 +207,14 @@ fn is_file_operation(event: &Event) -> bool {
     matches!(event, Event::FileOperation { .. } | Event::LargeSync | Event::MetadataSync)
 }
 
+/// Without the store that a lock guards: its files are ours, and no fault hits them.
+fn hosts_with_aimed_faults(plan: &Plan) -> Vec<HostId> {
+    if !plan.awaited_events().any(is_file_operation) {
+        return Vec::new();
+    }
+    NodeId::all(plan.layout().servers).map(|node| HostId(node.0)).collect()
+}
+
 fn goal_of_site((site, counts): (String, SiteCounts)) -> Goal {
     Goal::new(GoalId::FileSite(site), Required::Never, counts.stops as usize, counts.calls as usize)
 }
@@ -315,7 +323,7 @@ fn supervisor_job(
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
             spin_loops,
             records_events: options.keeps_details,
-            counts_file_operations: plan.awaited_events().any(is_file_operation),
+            counted_hosts: hosts_with_aimed_faults(plan),
             has_holds: !hold_sites.is_empty(),
             holds_in_code: !options.skips_holds_in_code && hold_sites.iter().any(|sites| sites.are_in_code()),
             stops_at_all_calls: hold_sites.contains(&HoldSites::Call),

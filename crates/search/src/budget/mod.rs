@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rashomon_core::Rng;
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::Plan;
+use rashomon_plan::{InitialData, Plan};
+use rashomon_report::GoalId;
 
 use crate::{RunRecord, RunStatus};
 use risks::{Feature, Risks};
@@ -26,6 +27,8 @@ const MAX_CONSECUTIVE_SKIPS: u32 = 100;
 
 /// A burst waits until the search has sent this many times its requests. Otherwise a single run could use up a short search.
 const REQUESTS_PER_BURST_REQUEST: u64 = 2;
+/// Aging takes about 20 s, and skipped seeds bring the first aged plan closer. It waits until the runs have taken this long.
+const SECONDS_BEFORE_AGING: f64 = 120.0;
 
 /// The parts of a plan that may decide its cost and its failures.
 #[derive(Clone)]
@@ -33,6 +36,7 @@ pub(crate) struct PlanFeatures {
     scenario: Option<String>,
     servers: u16,
     burst_requests: u64,
+    is_aged: bool,
     /// Everything that may trigger a bug.
     triggers: BTreeSet<Feature>,
 }
@@ -43,6 +47,7 @@ impl PlanFeatures {
             scenario: plan.scenario.clone(),
             servers: plan.layout().servers,
             burst_requests: plan.burst.map_or(0, |burst| burst.requests),
+            is_aged: matches!(plan.initial_data, InitialData::Aged { .. }),
             triggers: risks::features(plan),
         }
     }
@@ -64,17 +69,30 @@ pub(crate) struct Budget {
     consecutive_skips: u32,
     /// Of all runs that have ended.
     requests: u64,
+    /// Whether any plan so far was without aged data.
+    has_new_data: bool,
 }
 
 impl Budget {
+    /// Whether it has not seen any plan yet.
+    pub(crate) fn is_new(&self) -> bool {
+        self.recent_plans.is_empty()
+    }
+
+    /// Learns the shares from a plan that comes later. Otherwise the first seeds would run, whatever they cost.
+    pub(crate) fn preview(&mut self, plan: &PlanFeatures) {
+        self.shares.count_seed(&plan.class());
+    }
+
     /// Decides whether this seed runs. A plan with one of the `needed_faults` always does.
     pub(crate) fn admit(&mut self, seed: u64, plan: PlanFeatures, needed_faults: &BTreeSet<FaultKind>) -> bool {
         let recent_plans = self.recent_plans.entry(plan.scenario.clone()).or_default();
         recent_plans.push_front(plan.triggers.clone());
         recent_plans.truncate(COMPARED_PLANS);
+        self.has_new_data |= !plan.is_aged;
         let is_needed = needed_faults.iter().any(|kind| plan.triggers.contains(&Feature::Fault(*kind)));
         let must_run = self.consecutive_skips >= MAX_CONSECUTIVE_SKIPS || is_needed;
-        let is_too_large = plan.burst_requests * REQUESTS_PER_BURST_REQUEST > self.requests;
+        let is_too_large = self.is_too_large(&plan);
         let class = &plan.class();
         // Avoided seeds earn time, too. Otherwise the scenario that finds the most bugs would get the least time.
         if must_run || !is_too_large {
@@ -90,6 +108,13 @@ impl Budget {
         true
     }
 
+    /// Whether the plan costs too much for the time that the search has had.
+    fn is_too_large(&self, plan: &PlanFeatures) -> bool {
+        // If the user has asked for aged data, there is nothing else to run.
+        let ages_too_early = plan.is_aged && self.has_new_data && self.shares.total_seconds() < SECONDS_BEFORE_AGING;
+        ages_too_early || plan.burst_requests * REQUESTS_PER_BURST_REQUEST > self.requests
+    }
+
     /// A shallow bug hides the deeper ones, so a plan that is likely to repeat a finding is worth little.
     fn avoids(&self, seed: u64, plan: &PlanFeatures) -> bool {
         let own_chance = self.risks.chance_to_pass(&plan.triggers);
@@ -101,6 +126,11 @@ impl Budget {
 
     pub(crate) fn observe(&mut self, run: &RunRecord) {
         let Some(plan) = self.in_progress.remove(&run.seed) else { return };
+        for goal in &run.goals {
+            if let GoalId::FileSite(site) = &goal.id {
+                self.shares.add_file_site(site);
+            }
+        }
         self.requests += run.operations.total;
         if run.outcome == RunStatus::Error {
             // A scenario whose runs break at once must not look cheap: the swarm gives up after several errors in a row.

@@ -1,3 +1,5 @@
+use rashomon_report::{Goal, Required};
+
 use super::*;
 
 const SEEDS: u64 = 600;
@@ -20,7 +22,7 @@ fn plan(seed: u64) -> PlanFeatures {
     let fault = if has_power(seed) { FaultKind::Power } else { FaultKind::Kill };
     let mut triggers = BTreeSet::from([Feature::Fault(fault)]);
     triggers.extend(has_setting(seed).then(|| Feature::Setting("fsync=no".into())));
-    PlanFeatures { scenario: Some(scenario.into()), servers: 3, burst_requests: 0, triggers }
+    PlanFeatures { scenario: Some(scenario.into()), servers: 3, burst_requests: 0, is_aged: false, triggers }
 }
 
 /// Returns the seeds that have run. `result` returns the status and the seconds of a seed.
@@ -159,6 +161,46 @@ fn a_burst_waits_until_the_search_has_sent_more_requests() {
     run.operations.total = 2_000;
     budget.observe(&run);
     assert!(budget.admit(2, burst, &BTreeSet::new()));
+}
+
+#[test]
+fn aging_waits_unless_all_plans_need_it() {
+    let aged = PlanFeatures { is_aged: true, ..plan(1) };
+    assert!(Budget::default().admit(0, aged.clone(), &BTreeSet::new()));
+    let mut budget = Budget::default();
+    assert!(budget.admit(0, plan(1), &BTreeSet::new()));
+    assert!(!budget.admit(1, aged.clone(), &BTreeSet::new()));
+    budget.observe(&RunRecord { seconds: SECONDS_BEFORE_AGING, outcome: RunStatus::Valid, ..RunRecord::default() });
+    assert!(budget.admit(2, aged, &BTreeSet::new()));
+}
+
+#[test]
+fn crashes_of_a_single_server_get_a_boost_if_it_has_many_sites_but_keep_their_share_in_the_end() {
+    let single = PlanFeatures { scenario: Some("aimed-crashes".into()), servers: 1, ..plan(1) };
+    let is_single = |seed: u64| seed % 2 == 1;
+    for (sites, expected_early_runs) in [(1000, 36..42), (60, 20..23), (6, 13..17)] {
+        let goal = |site: u32| Goal::new(GoalId::FileSite(site.to_string()), Required::Never, 0, 1);
+        let mut budget = Budget::default();
+        budget.preview(&single);
+        let mut admitted = Vec::new();
+        for seed in 0..SEEDS {
+            if budget.admit(seed, if is_single(seed) { single.clone() } else { plan(0) }, &BTreeSet::new()) {
+                let goals = (0..sites).map(goal).collect();
+                budget.observe(&RunRecord {
+                    seed,
+                    seconds: 3.0,
+                    outcome: RunStatus::Valid,
+                    goals,
+                    ..RunRecord::default()
+                });
+                admitted.push(seed);
+            }
+        }
+        let singles = |seeds: &[u64]| seeds.iter().filter(|seed| is_single(**seed)).count();
+        assert!(singles(&admitted[..20]) <= 7, "{admitted:?}");
+        assert!(expected_early_runs.contains(&singles(&admitted[..60])), "{admitted:?}");
+        assert!((22..28).contains(&(100 * singles(&admitted) / admitted.len())), "{admitted:?}");
+    }
 }
 
 #[test]

@@ -6,8 +6,8 @@ use std::num::NonZeroU16;
 use rashomon_core::{HoldSites, NodeId, Rng};
 use rashomon_nemesis::rounds::{Delay, FaultName, Round, RoundStep};
 use rashomon_nemesis::{
-    Event, ExactFault, ExactTargets, FaultKind, NodeGroup, NodeSelector, Schedule, ScheduleOptions, ScheduledFault,
-    Selection, Trigger, Variant,
+    CountedOperations, Event, ExactFault, ExactTargets, FaultKind, NodeGroup, NodeSelector, Schedule, ScheduleOptions,
+    ScheduledFault, Selection, Trigger, Variant,
 };
 use rashomon_plan::{Environment, Plan, PlanError, SimulationLimits, TestOptions, max_value_bytes};
 
@@ -22,8 +22,9 @@ const LEADER_PERCENT: u32 = 35;
 /// The share of the crashes that wait for a sync, among those that are meant to interrupt some work.
 const AT_SYNC_PERCENT: u32 = 35;
 /// The ways in which the servers of a run can end, each as often as it should be chosen.
-const CRASHES: [&str; 8] = ["kill", "kill", "kill", "power", TEAR, TEAR, "power:unsynced", "stop"];
+const CRASHES: [&str; 8] = ["kill", "kill", "kill", "power", TEAR, TEAR, LOSS_OF_UNSYNCED, "stop"];
 pub(crate) const TEAR: &str = "power:torn";
+pub(super) const LOSS_OF_UNSYNCED: &str = "power:unsynced";
 /// None of them damages what was synced.
 pub(super) const DISK_ERRORS: [&str; 4] = ["disk:full", "disk:io-error", "disk:sync-error", "disk:sync-error-once"];
 /// The share of the runs with large values that have this crash in any case.
@@ -168,7 +169,13 @@ impl Draft {
     pub fn file_operation(&mut self, max: u16, is_held: bool) -> Event {
         let halvings = self.rng.between(0, (max / 2).max(1).ilog2().into());
         let number = self.rng.between(1, u64::from(max.max(1)) >> halvings);
-        Event::FileOperation { number: NonZeroU16::new(number as u16), is_held, only: None }
+        Event::FileOperation { number: NonZeroU16::new(number as u16), is_held, counted: CountedOperations::All }
+    }
+
+    /// The first file operation at one of the next `max` different sites. Rare operations are then as likely as those on the log.
+    pub fn file_site(&mut self, max: u16, is_held: bool) -> Event {
+        let number = self.rng.between(1, max.max(1).into());
+        Event::FileOperation { number: NonZeroU16::new(number as u16), is_held, counted: CountedOperations::NewSites }
     }
 
     /// How servers end in this run: a kill, a power loss or a clean stop. `None` if none is allowed.

@@ -16,6 +16,7 @@ pub(crate) mod timing;
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{Environment, PlanError};
 
+pub(crate) use aimed_crashes::AIMED_CRASHES;
 pub(crate) use crashes::maybe_add_early_crash;
 pub use draft::Draft;
 pub use rashomon_nemesis::Event;
@@ -30,7 +31,7 @@ pub static ALL: [Scenario; 9] = [
     crashes::QUICK_CRASHES,
     crashes::HELD_CRASHES,
     crashes::CRASH_IN_RECOVERY,
-    aimed_crashes::AIMED_CRASHES,
+    AIMED_CRASHES,
     RACES,
     redelivery::REDELIVERY,
 ];

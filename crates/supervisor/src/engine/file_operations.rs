@@ -3,14 +3,14 @@
 //! The stack of an interpreter does not show which code makes a call, and Go moves its code between threads. So a *site* is a call on
 //! a kind of file, together with the previous call on that kind of file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use nix::unistd::Pid;
 use rashomon_core::Time;
 
 use super::calls::{Call, nr};
 use super::{Supervisor, call_name};
-use crate::{Breakpoint, HostId, ReachedOperation, SiteCounts};
+use crate::{Breakpoint, HostId, OperationFilter, ReachedOperation, SiteCounts};
 
 /// Further sites are not listed. Random names without digits could make them endless.
 const MAX_SITES: usize = 200;
@@ -25,44 +25,54 @@ pub(super) struct FileOperations {
     pub(super) sites: BTreeMap<String, SiteCounts>,
 }
 
-/// The operations of one host that have counted for its breakpoint.
+/// The operations of one host since its breakpoint was set.
 #[derive(Default)]
 pub(super) struct AwaitedOperations {
-    kinds: Vec<String>,
-    /// Whether the host has stopped at the last one.
-    is_reached: bool,
+    /// The number of calls of each kind.
+    counts: BTreeMap<String, u64>,
+    sites: BTreeSet<String>,
+    /// The kind of the call at which the host has stopped.
+    reached_kind: Option<String>,
 }
 
 impl AwaitedOperations {
     pub(super) fn reached(&self) -> Option<ReachedOperation> {
-        let kind = self.kinds.last().filter(|_| self.is_reached)?;
-        let count = self.kinds.iter().filter(|other| *other == kind).count();
-        Some(ReachedOperation { kind: kind.clone(), number: count.try_into().ok()? })
+        let kind = self.reached_kind.clone()?;
+        let number = self.counts[&kind].try_into().ok()?;
+        Some(ReachedOperation { kind, number })
+    }
+
+    /// Returns whether the call counts for the breakpoint.
+    fn add(&mut self, kind: &str, site: String, filter: OperationFilter) -> bool {
+        *self.counts.entry(kind.into()).or_default() += 1;
+        match filter {
+            OperationFilter::All => true,
+            OperationFilter::NewSites => self.sites.insert(site),
+            OperationFilter::Kind(hash) => hash == ReachedOperation::hash_of_kind(kind),
+        }
     }
 }
 
 impl Supervisor {
     /// Until when the thread must wait before this call; `None` if it continues.
     pub(super) fn stop_at_file_operation(&mut self, call: &Call) -> Option<Time> {
-        let is_counted = self.options.counts_file_operations && self.is_clock_started;
-        if !is_counted || !self.is_under_test(call.host) {
+        if !self.is_clock_started || !self.options.counted_hosts.contains(&call.host) {
             return None;
         }
         let file = self.changed_file(call)?;
-        let kind = self.file_operations.count(call, &file);
+        let (kind, site) = self.file_operations.count(call, &file);
         let host = self.host_mut(call.host);
-        let Some(Breakpoint::FileOperation { skipped, only, hold }) = &mut host.breakpoint else { return None };
-        if only.is_some_and(|only| only != ReachedOperation::hash_of_kind(&kind)) {
+        let Some(Breakpoint::FileOperation { skipped, filter, hold }) = &mut host.breakpoint else { return None };
+        if !host.awaited_operations.add(&kind, site, *filter) {
             return None;
         }
-        host.awaited_operations.kinds.push(kind);
         if *skipped > 0 {
             *skipped -= 1;
             return None;
         }
         let hold = *hold;
         host.breakpoint = None;
-        host.awaited_operations.is_reached = true;
+        host.awaited_operations.reached_kind = Some(kind);
         self.file_operations.count_stop(call);
 
         let place = format!("before {} of {file}", call_name(call.number));
@@ -81,8 +91,8 @@ impl Supervisor {
 }
 
 impl FileOperations {
-    /// Returns the [kind](ReachedOperation::kind) of the call.
-    fn count(&mut self, call: &Call, file: &str) -> String {
+    /// Returns the [kind](ReachedOperation::kind) and the site of the call.
+    fn count(&mut self, call: &Call, file: &str) -> (String, String) {
         let pattern = pattern_of(file);
         let kind = format!("{} of {pattern}", call_name(call.number));
         let mut site = kind.clone();
@@ -94,8 +104,8 @@ impl FileOperations {
         if self.sites.len() < MAX_SITES || self.sites.contains_key(&site) {
             self.sites.entry(site.clone()).or_default().calls += 1;
         }
-        self.last_sites.insert(call.host, (call.thread, call.number, site));
-        kind
+        self.last_sites.insert(call.host, (call.thread, call.number, site.clone()));
+        (kind, site)
     }
 
     /// A breakpoint has stopped the host before this call.

@@ -103,6 +103,18 @@ impl Host {
     pub(super) fn pause(&mut self, place: Option<String>, now: Time) {
         self.continues_at = Some(after(now, BREAKPOINT_PAUSE));
         self.paused_at = place;
+        // Otherwise a sync in progress would end before the fault, and hide that the server has responded too early.
+        if let Some(disk) = &self.disk {
+            disk.suspend_syncs(true);
+        }
+    }
+
+    /// Ends a [pause](Self::pause).
+    pub(super) fn resume(&mut self) {
+        self.continues_at = None;
+        if let Some(disk) = &self.disk {
+            disk.suspend_syncs(false);
+        }
     }
 
     /// It has sent a message to another host.

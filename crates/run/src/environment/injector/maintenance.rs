@@ -8,11 +8,13 @@ use std::time::{Duration, Instant};
 use rashomon_command::ObservedChild;
 use rashomon_core::NodeId;
 use rashomon_nemesis::{InjectError, NoEffect};
-use rashomon_plan::SetupCommand;
+use rashomon_plan::FaultStep;
 use rashomon_sandbox::Node;
+use tokio::task::JoinSet;
 
 use super::Faults;
 use crate::environment::administrator::FAULT_LOG;
+use crate::environment::fault_request::send_and_log;
 
 /// The pause before a command is repeated. Each start of a program costs processor time.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -20,14 +22,27 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// The commands of one fault on one node. They only advance when the nemesis polls, so none starts in the middle of a kill or a pause.
 pub(super) struct Maintenance {
     /// The steps that have not succeeded yet.
-    steps: VecDeque<SetupCommand>,
+    steps: VecDeque<FaultStep>,
     state: StepState,
 }
 
 enum StepState {
     Due(Instant),
     Running(ObservedChild),
+    /// One task, which returns whether the request has succeeded. Dropping the set closes the connection.
+    Sent(JoinSet<bool>),
     Failed,
+}
+
+impl StepState {
+    /// Whether the step has succeeded; `None` unless it has just ended.
+    fn poll_result(&mut self) -> Result<Option<bool>, InjectError> {
+        Ok(match self {
+            Self::Running(child) => child.try_wait()?.map(|status| status.success()),
+            Self::Sent(task) => task.try_join_next().map(|result| result.unwrap_or(false)),
+            Self::Due(_) | Self::Failed => None,
+        })
+    }
 }
 
 impl Faults {
@@ -39,7 +54,7 @@ impl Faults {
         &mut self,
         name: &str,
         node: NodeId,
-        steps: Vec<SetupCommand>,
+        steps: Vec<FaultStep>,
     ) -> Result<String, InjectError> {
         let mut maintenance = Maintenance { steps: steps.into(), state: StepState::Due(Instant::now()) };
         self.advance(&mut maintenance).map_err(|error| NoEffect(error.to_string()))?;
@@ -65,23 +80,38 @@ impl Faults {
     }
 
     fn advance(&self, Maintenance { steps, state }: &mut Maintenance) -> Result<(), InjectError> {
-        if let StepState::Running(child) = state {
-            let Some(status) = child.try_wait()? else { return Ok(()) };
-            *state = if status.success() {
+        if let Some(has_succeeded) = state.poll_result()? {
+            *state = if has_succeeded {
                 steps.pop_front();
                 StepState::Due(Instant::now())
-            } else if steps.front().is_some_and(|step| step.retries) {
+            } else if steps.front().is_some_and(FaultStep::retries) {
                 StepState::Due(Instant::now() + RETRY_AFTER)
             } else {
                 StepState::Failed
             };
         }
-        let Some(SetupCommand { node, command: Some(command), .. }) = steps.front() else { return Ok(()) };
-        if matches!(state, StepState::Due(due) if *due <= Instant::now()) && self.is_up(*node) {
-            let log = self.sandbox.log(*node)?.with_file_name(FAULT_LOG);
-            *state = StepState::Running(self.sandbox.spawn_on_host(*node, command, &log)?);
+        let Some(step) = steps.front() else { return Ok(()) };
+        if matches!(state, StepState::Due(due) if *due <= Instant::now()) && self.is_up(step.node()) {
+            *state = self.start_step(step)?;
         }
         Ok(())
+    }
+
+    fn start_step(&self, step: &FaultStep) -> Result<StepState, InjectError> {
+        let log = self.sandbox.log(step.node())?.with_file_name(FAULT_LOG);
+        match step {
+            FaultStep::Command(step) => {
+                let command = step.command.as_ref().ok_or("the fault has no command")?;
+                Ok(StepState::Running(self.sandbox.spawn_on_host(step.node, command, &log)?))
+            }
+            FaultStep::Request(step) => {
+                let runtime = self.administrator.as_ref().ok_or("the system has no description")?.runtime();
+                let request = step.request.clone();
+                let mut task = JoinSet::new();
+                task.spawn_on(async move { send_and_log(&request, &log).await.is_ok() }, runtime);
+                Ok(StepState::Sent(task))
+            }
+        }
     }
 
     fn is_up(&self, node: NodeId) -> bool {

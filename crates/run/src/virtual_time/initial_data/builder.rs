@@ -4,9 +4,9 @@ use std::path::{Component, Path};
 use std::time::SystemTime;
 
 use anyhow::{Result, bail};
-use rashomon_command::OpenedFiles;
+use rashomon_command::{OpenedFiles, STARTED_MARKER};
 use rashomon_core::NodeId;
-use rashomon_description::{SDK_FOLDER, STARTED_MARKER};
+use rashomon_description::SDK_FOLDER;
 use rashomon_plan::{DataReuse, InitialData, Plan};
 use rashomon_report::printable;
 use rashomon_supervisor::{Ending, Report};

@@ -182,7 +182,7 @@ fn rebuild(children: &ChildRuns, builder: &Plan, folder: &Path) -> Result<Built>
     // Logs have no size limit. Files that remain only take space.
     let _ = no_links::remove_folder(&output.nodes());
     if let Built::Unusable { reason } = &built {
-        errln!("runs of {} start with empty data folders: {reason}", builder.system.name());
+        errln!("the data folders of {} can't be cached: {reason}", builder.system.name());
         output.remove()?;
     }
     let record = Record { built, loaded };

@@ -55,9 +55,10 @@ impl DataSource {
         })
     }
 
-    /// Aging the data in each run is too slow for a search. But a regression test would pass without it.
+    /// Aging the data in each run is too slow for a search. But a test that needs aged data must not pass without it.
     fn without_archive(plan: &Plan, reason: String) -> Self {
-        if plan.kept_failure.is_some() { Self::FirstStart } else { Self::Unavailable(reason) }
+        let is_requested = plan.initial_data.max_writes().is_some() && !plan.is_aging_optional;
+        if is_requested || plan.kept_failure.is_some() { Self::FirstStart } else { Self::Unavailable(reason) }
     }
 
     pub(super) fn archive(&self) -> Option<PathBuf> {

@@ -3,22 +3,25 @@
 use std::mem::discriminant;
 
 use rashomon_core::Rng;
-use rashomon_plan::{PlanError, Setting, TestOptions, VALUE_BYTES, parse_duration};
+use rashomon_plan::{PlanError, Setting, TestOptions, VALUE_BYTES, parse_duration, values_per_read};
 use rashomon_workloads::WorkloadRef;
 
 use super::stream;
 use crate::scenarios::{Scenario, TIMED};
 
 /// In this share of the runs, the first safe workload stays first. Its author considers it the most important one.
-const FIRST_WORKLOAD_PERCENT: u32 = 20;
+const FIRST_WORKLOAD_PERCENT: u32 = 35;
 /// The share of the settings that a run changes. Some bugs need several changes at once, and others need none.
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
 /// The same for rounds. They mostly test elections, and those are in the default configuration, too.
 const CHANGED_PERCENTS_WITH_ROUNDS: [u32; 4] = [0, 0, 30, 60];
 /// The same for a scenario that is about files.
 const CHANGED_PERCENTS_FOR_FILES: [u32; 4] = [30, 60, 60, 90];
-/// The share of those runs that have the largest values. A disk only tears a write that is longer than a sector or a page.
-const LARGEST_VALUES_PERCENT: u32 = 35;
+/// The share of those runs that have values of several pages. A disk only tears a write that is longer than a sector or a page.
+const LARGE_VALUES_PERCENT: u32 = 35;
+const LARGE_VALUE_BYTES: u64 = 16_384;
+/// With plain numbers, aged data would fit into the first level of an LSM tree.
+const AGED_VALUE_BYTES: u64 = 1_000;
 /// The share of the runs in which all thresholds are as small as is safe. Rounds send too few requests to reach larger ones.
 const SMALL_PERCENT: u32 = 10;
 const SMALL_PERCENT_WITH_ROUNDS: u32 = 40;
@@ -72,9 +75,10 @@ pub(super) fn with_safe_settings(
         if !is_open || !configuration.uses_setting(name, workload) || (is_about_elections && name == VALUE_BYTES) {
             continue;
         }
-        if scenario.is_about_files && name == VALUE_BYTES && rng.chance(LARGEST_VALUES_PERCENT) {
-            let largest = setting.safe.iter().max_by_key(|value| value.parse::<u64>().ok());
-            settings.set(name, largest.unwrap_or(&setting.default));
+        if scenario.is_about_files && name == VALUE_BYTES && rng.chance(LARGE_VALUES_PERCENT) {
+            // The elements of a list only get a part of the size.
+            let min_bytes = LARGE_VALUE_BYTES * values_per_read(workload).unwrap_or(1);
+            settings.set(name, safe_size(&setting, min_bytes));
         } else if are_all_small && let Some(smallest) = smallest_value(&setting) {
             settings.set(name, smallest);
         } else if rng.chance(percent) {
@@ -91,7 +95,9 @@ pub(super) fn with_fixed_small_settings(options: &TestOptions, workload: Workloa
     for setting in configuration.settings() {
         let name = &setting.name;
         let is_open = options.settings.get(name).is_none() && configuration.uses_setting(name, workload);
-        if is_open
+        if is_open && name == VALUE_BYTES && fixed.settings.get(name).is_none() {
+            fixed.settings.set(name, safe_size(&setting, AGED_VALUE_BYTES));
+        } else if is_open
             && name != VALUE_BYTES
             && let Some(smallest) = smallest_value(&setting)
         {
@@ -101,6 +107,13 @@ pub(super) fn with_fixed_small_settings(options: &TestOptions, workload: Workloa
         }
     }
     fixed
+}
+
+/// The smallest safe value that has at least this size, or else the largest one.
+fn safe_size(setting: &Setting, min_bytes: u64) -> &str {
+    let sizes = setting.safe.iter().filter_map(|value| Some((value.parse::<u64>().ok()?, value)));
+    let large_enough = sizes.clone().filter(|(bytes, _)| *bytes >= min_bytes).min();
+    large_enough.or(sizes.max()).map_or(&setting.default, |(_, value)| value)
 }
 
 /// `None` unless the setting is a number or a duration, and has a safe value below its default.

@@ -36,7 +36,7 @@ pub(super) fn plan_with_initial_data(
         && let Ok(plan) = aged_plan(options, InitialData::AGED, seed, &plan_for)
         && allows_restarts(options, &plan)
     {
-        return Ok(plan);
+        return Ok(Plan { is_aging_optional: true, ..plan });
     }
     let plan = plan_for(options)?;
     let mut cached = Plan { initial_data: InitialData::Cached, ..plan.clone() };

@@ -14,6 +14,8 @@ const BURST_REQUESTS: [u64; 6] = [1_000, 1_000, 1_000, 3_000, 3_000, 10_000];
 const MIN_TIME_FOR_BURST_MS: u64 = 10_000;
 /// The limit for the requests of a burst times the largest value. The files of a run are in memory.
 const MAX_BURST_BYTES: u64 = 100_000_000;
+/// Each key is read at each node in the end. With too many keys, those reads would cost as much as the burst.
+const BURST_CALLS_PER_FINAL_READ: u32 = 12;
 /// A crowd has this many times the default number of clients.
 const CROWD_FACTOR: u16 = 3;
 const MAX_CROWD: u16 = 24;
@@ -75,6 +77,10 @@ impl Load {
         plan.max_keys = stream(plan.seed, "keys").pick(&[None, None, Some(1), Some(2)]);
         plan.lockstep = self.lockstep;
         plan.max_calls_per_key = self.max_calls_per_key;
+        if self.burst_requests.is_some() {
+            let min_calls = BURST_CALLS_PER_FINAL_READ * u32::from(plan.layout().servers);
+            plan.max_calls_per_key = self.max_calls_per_key.map(|calls| calls.max(min_calls));
+        }
         let at_ms = match plan.schedule.entries.first() {
             Some(outage) if timing.bursts_at_first_fault => outage.at_ms,
             _ => stream(plan.seed, "burst").between(0, plan.time_limit_ms / 2),

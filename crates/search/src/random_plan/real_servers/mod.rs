@@ -31,8 +31,8 @@ pub(super) use with_rounds::time_for_rounds_ms;
 const BEHAVIOR_PERCENT: u32 = 40;
 /// The same for each disk model of the description. A failure in another run also happens on ext4.
 const DISK_MODEL_PERCENT: u32 = 70;
-/// A file that the first start never syncs would fail most runs, and hide all other bugs.
-const UNSYNCED_FIRST_START_PERCENT: u32 = 35;
+/// A file that the first start never syncs fails most of these runs. The other runs can show the bugs that it hides.
+const UNSYNCED_FIRST_START_PERCENT: u32 = 70;
 
 /// Without a `scenario`, the seed chooses one in virtual time.
 pub(super) fn random_plan(options: &TestOptions, scenario: Option<Scenario>, seed: u64) -> Result<Plan, PlanError> {

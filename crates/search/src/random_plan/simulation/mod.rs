@@ -150,6 +150,7 @@ fn timed_plan(options: &TestOptions, seed: u64) -> Result<(Plan, SimulationLimit
         disk_behavior: Default::default(),
         clock_start: None,
         initial_data: rashomon_plan::InitialData::Empty,
+        is_aging_optional: false,
         spin_loops: Vec::new(),
         max_keys: None,
         max_calls_per_key: None,

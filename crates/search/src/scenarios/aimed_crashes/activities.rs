@@ -2,16 +2,19 @@
 
 use super::mix::Mix;
 use crate::scenarios::NodeChoice::Responder;
-use crate::scenarios::Request::Write;
-use crate::scenarios::draft::MaintenanceCommand;
-use crate::scenarios::{Delay, Draft, Event, NodeName, Round};
+use crate::scenarios::Request::{self, Change, Delete, Write};
+use crate::scenarios::draft::{LOSS_OF_UNSYNCED, MaintenanceCommand, TEAR};
+use crate::scenarios::{Delay, Draft, Event, FaultName, NodeName, Round};
 
-// About the largest number of file operations that each activity has.
-const OPERATIONS_OF_WRITES: u16 = 16;
-const OPERATIONS_OF_LOAD: u16 = 128;
-const OPERATIONS_OF_COMMAND: u16 = 64;
-const OPERATIONS_OF_START: u16 = 64;
-const OPERATIONS_OF_STOP: u16 = 16;
+const WRITES: FileWork = FileWork { operations: 16, sites: 4 };
+const LOAD: FileWork = FileWork { operations: 128, sites: 12 };
+const COMMAND: FileWork = FileWork { operations: 64, sites: 16 };
+const START: FileWork = FileWork { operations: 64, sites: 12 };
+const STOP: FileWork = FileWork { operations: 16, sites: 8 };
+/// The first sites that a request reaches.
+const WRITE_AND_SYNC: u16 = 2;
+/// The share of the crashes that count sites. The others count all operations, because the tenth write to a file may matter, too.
+const SITE_PERCENT: u32 = 50;
 
 // If an activity has fewer operations than a round waits for, the crash comes after this time. It includes a hold.
 const WRITES_TIME: Delay = Delay::Ms(400);
@@ -23,11 +26,27 @@ const STOP_TIME: Delay = Delay::Ms(10);
 const SHORT_RUN_MS: u64 = 15_000;
 const MIN_ROUNDS_IN_SHORT_RUN: u64 = 8;
 
+/// About the largest numbers of file operations, and of their different sites, that an activity has.
+struct FileWork {
+    operations: u16,
+    sites: u16,
+}
+
+impl FileWork {
+    fn crash_point(&self, draft: &mut Draft, is_held: bool) -> Event {
+        if draft.rng.chance(SITE_PERCENT) {
+            draft.file_site(self.sites, is_held)
+        } else {
+            draft.file_operation(self.operations, is_held)
+        }
+    }
+}
+
 #[derive(Clone)]
 pub(super) enum Activity {
-    /// A few writes at once.
+    /// A few writes or deletes at once.
     Writes,
-    /// The crash follows the response to a write.
+    /// The crash follows the response to a write or a delete.
     Response,
     /// Requests go on, so that the file operation may also be one of a flush or another task in the background.
     Load,
@@ -43,21 +62,24 @@ pub(super) enum Activity {
 
 impl Activity {
     pub(super) fn begin(&self, draft: &mut Draft, round: &mut Round, node: &NodeName, mix: &Mix) {
+        let is_held = mix.holds_thread(draft);
         match self {
             Self::Writes => {
                 let writer = round.pick("writer", Responder);
-                round.send(Write, &writer, draft.rng.pick(&[1, 1, 3]));
-                let operation = mix.file_operation(draft, OPERATIONS_OF_WRITES);
+                round.send(random_change(draft), &writer, draft.rng.pick(&[1, 1, 3]));
+                let operation = WRITES.crash_point(draft, is_held);
                 let event = if draft.rng.chance(mix.sync_percent) { Event::Sync } else { operation };
                 round.await_event(event, node, WRITES_TIME);
             }
             Self::Response => {
-                round.send(Write, node, 1);
-                round.await_event(Event::AfterResponse, node, WRITES_TIME);
+                round.send(random_change(draft), node, 1);
+                // A response may only overtake its write or its sync if that call is slow.
+                let event = if is_held { draft.file_site(WRITE_AND_SYNC, true) } else { Event::AfterResponse };
+                round.await_event(event, node, WRITES_TIME);
             }
             Self::Load => {
                 round.steady_load(true);
-                round.await_event(mix.file_operation(draft, OPERATIONS_OF_LOAD), node, long_wait(draft, LOAD_TIME));
+                round.await_event(LOAD.crash_point(draft, is_held), node, long_wait(draft, LOAD_TIME));
             }
             Self::RareSync(event) => {
                 round.steady_load(true);
@@ -65,12 +87,12 @@ impl Activity {
             }
             Self::Maintenance(command) => {
                 round.inject(&command.fault, node);
-                round.await_event(mix.file_operation(draft, OPERATIONS_OF_COMMAND), node, COMMAND_TIME);
+                round.await_event(COMMAND.crash_point(draft, is_held), node, COMMAND_TIME);
             }
             Self::Recovery | Self::CatchUp => {
                 // A recovery has the most to do after a crash in the middle of a write.
                 Self::Writes.begin(draft, round, node, mix);
-                let Some(crash) = mix.crash(draft) else { return };
+                let Some(crash) = mix.crash_preferring(draft, TEAR) else { return };
                 round.inject(&crash, node);
                 if matches!(self, Self::CatchUp) {
                     round.await_successes(Write, draft.rng.pick(&[1, 3, 12, 30]));
@@ -81,8 +103,17 @@ impl Activity {
             Self::CleanStop => {
                 let Some(stop) = &mix.stop else { return };
                 round.inject(stop, node);
-                round.await_event(draft.file_operation(OPERATIONS_OF_STOP, false), node, STOP_TIME);
+                round.await_event(STOP.crash_point(draft, false), node, STOP_TIME);
             }
+        }
+    }
+
+    /// The crash that ends it.
+    pub(super) fn crash(&self, draft: &mut Draft, mix: &Mix) -> Option<FaultName> {
+        match self {
+            Self::RareSync(_) => mix.crash_preferring(draft, TEAR),
+            Self::Response => mix.crash_preferring(draft, LOSS_OF_UNSYNCED),
+            _ => mix.crash(draft),
         }
     }
 
@@ -93,6 +124,17 @@ impl Activity {
     }
 }
 
+/// A delete often has its own way to the disk, but is rare among the calls of a workload.
+fn random_change(draft: &mut Draft) -> Request {
+    let plan = &draft.plan;
+    if !plan.has_stateless_clients() {
+        // These clients send all types of calls by themselves.
+        return Write;
+    }
+    let has_deletes = plan.workload.requirements().calls.contains(&"delete");
+    draft.rng.pick(if has_deletes { &[Change, Delete] } else { &[Change, Write] })
+}
+
 /// A short time limit of the user must still have room for several rounds.
 fn long_wait(draft: &Draft, default: Delay) -> Delay {
     let is_short = draft.has_fixed_time && draft.time_limit_ms < SHORT_RUN_MS;
@@ -101,5 +143,5 @@ fn long_wait(draft: &Draft, default: Delay) -> Delay {
 
 /// Stops a node that the previous step has started.
 pub(super) fn await_start(draft: &mut Draft, round: &mut Round, node: &NodeName) {
-    round.await_event(draft.file_operation(OPERATIONS_OF_START, false), node, long_wait(draft, START_TIME));
+    round.await_event(START.crash_point(draft, false), node, long_wait(draft, START_TIME));
 }

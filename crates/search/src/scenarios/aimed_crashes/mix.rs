@@ -3,16 +3,20 @@
 use rashomon_nemesis::FaultKind;
 
 use super::activities::Activity;
-use crate::scenarios::draft::{DISK_ERRORS, TEAR};
+use crate::scenarios::draft::{DISK_ERRORS, LOSS_OF_UNSYNCED, TEAR};
 use crate::scenarios::{Draft, Event, FaultName};
 
 /// The crashes of a run, each as often as it should be chosen. A kill loses nothing, and `power:unsynced` everything.
 const CRASH_MIXES: [&[&str]; 6] = [&["kill"], &[TEAR], &POWER_LOSSES, &ALL_CRASHES, &ALL_CRASHES, &ALL_CRASHES];
-const POWER_LOSSES: [&str; 3] = [TEAR, TEAR, "power:unsynced"];
-const ALL_CRASHES: [&str; 4] = ["kill", TEAR, TEAR, "power:unsynced"];
+const POWER_LOSSES: [&str; 3] = [TEAR, TEAR, LOSS_OF_UNSYNCED];
+const ALL_CRASHES: [&str; 4] = ["kill", TEAR, TEAR, LOSS_OF_UNSYNCED];
 /// The share of the runs that only tear writes at one kind of rare sync. A file grows just a few times, and no other round should miss that.
-const ONLY_TEARS_PERCENT: u32 = 25;
-/// The share of the other runs that have only two kinds of activities. Some bugs need the same one many times.
+const ONLY_TEARS_PERCENT: u32 = 22;
+/// The share of the other runs that only tear writes, and interrupt their repair. Few tears need a repair, so that takes many rounds.
+const ONLY_REPAIRS_PERCENT: u32 = 12;
+/// The share of the rounds that get the crash which suits their activity best, if the run has it.
+const PREFERRED_CRASH_PERCENT: u32 = 80;
+/// The share of the remaining runs that have only two kinds of activities. Some bugs need the same one many times.
 const FOCUS_PERCENT: u32 = 20;
 const FOCUSED_GROUPS: usize = 2;
 // The shares of the runs that have each feature.
@@ -48,9 +52,27 @@ impl Mix {
     pub(super) fn random(draft: &mut Draft) -> Self {
         let mix = Self::of_any_activities(draft);
         let tear = draft.allowed_fault(TEAR).filter(|_| draft.servers == 1 && !draft.has_named_faults);
-        let Some(tear) = tear.filter(|_| draft.rng.chance(ONLY_TEARS_PERCENT)) else { return mix };
-        let event = draft.rng.pick(&[&Event::LargeSync, &Event::MetadataSync, &Event::MetadataSync]).clone();
-        Self { activities: vec![Activity::RareSync(event)], crashes: vec![tear], has_disk_errors: false, ..mix }
+        let Some(tear) = tear else { return mix };
+        if draft.rng.chance(ONLY_TEARS_PERCENT) {
+            let event = draft.rng.pick(&[&Event::LargeSync, &Event::MetadataSync, &Event::MetadataSync]).clone();
+            return Self {
+                activities: vec![Activity::RareSync(event)],
+                crashes: vec![tear],
+                has_disk_errors: false,
+                ..mix
+            };
+        }
+        if draft.rng.chance(ONLY_REPAIRS_PERCENT) {
+            let crashes = draft.allowed_fault("kill").into_iter().chain([tear]).collect();
+            return Self {
+                activities: vec![Activity::Recovery],
+                crashes,
+                has_disk_errors: false,
+                sync_percent: 100,
+                ..mix
+            };
+        }
+        mix
     }
 
     fn of_any_activities(draft: &mut Draft) -> Self {
@@ -80,22 +102,27 @@ impl Mix {
         (!self.crashes.is_empty()).then(|| self.crashes[draft.rng.below(self.crashes.len())].clone())
     }
 
+    /// Mostly the crash with this name. A kill at a large sync, for example, would tear nothing.
+    pub(super) fn crash_preferring(&self, draft: &mut Draft, name: &str) -> Option<FaultName> {
+        let preferred = draft.allowed_fault(name).filter(|crash| self.crashes.contains(crash));
+        if preferred.is_some() && draft.rng.chance(PREFERRED_CRASH_PERCENT) { preferred } else { self.crash(draft) }
+    }
+
     /// `None` in most rounds.
     pub(super) fn disk_error(&self, draft: &mut Draft) -> Option<FaultName> {
         let is_due = self.has_disk_errors && (self.crashes.is_empty() || draft.rng.chance(ROUND_PERCENT));
         if is_due { draft.fault(&DISK_ERRORS) } else { None }
     }
 
-    /// One of the first `max` file operations.
-    pub(super) fn file_operation(&self, draft: &mut Draft, max: u16) -> Event {
-        let is_held = self.has_holds && draft.rng.chance(ROUND_PERCENT);
-        draft.file_operation(max, is_held)
+    /// Whether a round first holds only the thread of the file operation.
+    pub(super) fn holds_thread(&self, draft: &mut Draft) -> bool {
+        self.has_holds && draft.rng.chance(ROUND_PERCENT)
     }
 }
 
 fn random_activities(draft: &mut Draft, has_crashes: bool, can_tear: bool, has_stop: bool) -> Vec<Activity> {
     use Activity::{CatchUp, CleanStop, Load, Maintenance, RareSync, Recovery, Response, Writes};
-    let mut groups = vec![vec![Writes, Writes, Writes, Response, Response], vec![Load]];
+    let mut groups = vec![vec![Writes, Writes, Writes, Response, Response], vec![Load, Load]];
     if can_tear {
         groups.push(vec![RareSync(Event::LargeSync), RareSync(Event::MetadataSync)]);
     }

@@ -14,7 +14,7 @@ use super::{Delay, Draft, Event, FaultName, NodeName, Round, Scenario};
 use activities::Activity;
 use mix::Mix;
 
-pub(super) const AIMED_CRASHES: Scenario = Scenario::new(
+pub(crate) const AIMED_CRASHES: Scenario = Scenario::new(
     "aimed-crashes",
     "starts a write, a maintenance command, a recovery or a shutdown, and crashes at its Nth file operation",
     weight,
@@ -40,6 +40,8 @@ const REJOIN_TIME: Delay = Delay::FailoverPercent(200);
 fn weight(draft: &Draft) -> u32 {
     match draft.servers {
         _ if !draft.is_in_virtual_time() || !Mix::is_possible(draft) => 0,
+        // Locks store little, and their clients mostly wait.
+        1 if draft.plan.workload.has_leases() => 25,
         1 => 100,
         _ => 15,
     }
@@ -104,7 +106,7 @@ fn interrupt_activity(draft: &mut Draft, round: &mut Round, mix: &Mix) {
         has_crash = draft.rng.chance(CRASH_AFTER_ERROR_PERCENT);
     }
     // Only a power loss can still affect a node that is down.
-    match mix.crash(draft).filter(|crash| has_crash && (!is_down || crash.is_power_loss())) {
+    match activity.crash(draft, mix).filter(|crash| has_crash && (!is_down || crash.is_power_loss())) {
         Some(crash) if mix.crashes_all => round.inject_everywhere(&crash),
         Some(crash) => round.inject(&crash, &node),
         None => {}

@@ -3,6 +3,7 @@
 use std::os::fd::RawFd;
 
 use nix::libc;
+use rashomon_command::STARTED_MARKER;
 
 use super::descriptors::path_of;
 use super::{Call, Ptr, Supervisor, nr};
@@ -30,8 +31,8 @@ impl Supervisor {
             nr::msync => "a mapped file".into(),
             _ => return None,
         };
-        // Whether Python fills its cache depends on the machine.
-        if path.starts_with("/dev/") || path.contains("__pycache__") {
+        // Whether Python fills its cache depends on the machine, and the marker is our own file.
+        if path.starts_with("/dev/") || path.contains("__pycache__") || path.ends_with(STARTED_MARKER) {
             return None;
         }
         // The name of a file without links has its inode, which differs between runs.

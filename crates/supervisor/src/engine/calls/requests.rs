@@ -107,7 +107,7 @@ impl Supervisor {
                 self.set_awaited_hold(host, hold);
                 let host = self.host_mut(host);
                 host.breakpoint = breakpoint;
-                host.continues_at = None;
+                host.resume();
                 host.paused_at = None;
                 host.awaited_operations = AwaitedOperations::default();
                 self.release_paused();

@@ -169,6 +169,8 @@ impl Supervisor {
         }
         call.sync = None;
         if let Some(disk) = &self.host(call.host).disk {
+            // A pause at a breakpoint may have run out.
+            disk.suspend_syncs(false);
             // The clock of the disk may be a millisecond behind, but the writes must be durable now.
             disk.set_time(self.wall_time(HostId::FIRST));
         }
