@@ -79,7 +79,7 @@ impl Budget {
         self.recent_plans.is_empty()
     }
 
-    /// Learns the shares from a plan that comes later. Otherwise the first seeds would run, whatever they cost.
+    /// Learns the shares from a plan that comes later. Otherwise a rare scenario among the first seeds would look frequent.
     pub(crate) fn preview(&mut self, plan: &PlanFeatures) {
         self.shares.count_seed(&plan.class());
     }
