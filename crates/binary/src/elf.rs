@@ -1,6 +1,7 @@
 //! The sections and symbols of an ELF file.
 
 use std::collections::BTreeMap;
+use std::ffi::CStr;
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::ops::Range;
@@ -84,8 +85,10 @@ impl<'a> Elf<'a> {
 /// The text from this position up to a zero byte.
 pub(crate) fn name_at(table: &[u8], position: usize) -> Option<String> {
     const MAX_NAME_BYTES: usize = 2048;
-    let bytes = table.get(position..)?.iter().copied().take(MAX_NAME_BYTES).take_while(|byte| *byte != 0);
-    Some(String::from_utf8_lossy(&Vec::from_iter(bytes)).into())
+    let rest = table.get(position..)?;
+    let longest = &rest[..rest.len().min(MAX_NAME_BYTES)];
+    let name = CStr::from_bytes_until_nul(longest).map_or(longest, CStr::to_bytes);
+    Some(String::from_utf8_lossy(name).into())
 }
 
 /// A section that is completely in its file. Addresses are those that the linker has chosen.

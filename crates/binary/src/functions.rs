@@ -1,6 +1,6 @@
 //! The functions of a file. The tables for unwinding and that of Go survive stripping; symbols only add names.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use gimli::{BaseAddresses, CieOrFde, EhFrame, LittleEndian, UnwindSection};
@@ -8,6 +8,7 @@ use gimli::{BaseAddresses, CieOrFde, EhFrame, LittleEndian, UnwindSection};
 use crate::elf::{Elf, Section};
 use crate::go_table::go_functions;
 use crate::infrastructure::is_infrastructure_function;
+use crate::unwind::UnwindTable;
 
 pub(crate) struct Function {
     pub(crate) addresses: Range<u64>,
@@ -19,11 +20,22 @@ pub(crate) struct Function {
 
 /// In the order of their addresses, and without overlaps.
 pub(crate) fn functions(elf: &Elf<'_>) -> Vec<Function> {
+    let ranges = elf.section(".eh_frame").and_then(unwind_ranges);
+    named_functions(elf, ranges.unwrap_or_default())
+}
+
+/// Like [`functions`], but it may leave out those that contain none of the addresses. Naming all functions of a large program takes seconds.
+pub(crate) fn functions_at(elf: &Elf<'_>, addresses: &BTreeSet<u64>) -> Vec<Function> {
+    named_functions(elf, unwind_ranges_at(elf, addresses).unwrap_or_default())
+}
+
+/// The functions with these starts and ends, and all Go functions.
+fn named_functions(elf: &Elf<'_>, ranges: BTreeMap<u64, u64>) -> Vec<Function> {
     let symbols = elf.symbols();
-    let named = symbols.iter().filter(|symbol| symbol.is_function);
+    let named = symbols.iter().filter(|symbol| symbol.is_function && ranges.contains_key(&symbol.address));
     let names = BTreeMap::from_iter(named.map(|symbol| (symbol.address, &symbol.name)));
     let mut functions = go_functions(elf, &symbols).unwrap_or_default();
-    for (start, end) in elf.section(".eh_frame").and_then(unwind_ranges).unwrap_or_default() {
+    for (start, end) in ranges {
         let name = names.get(&start).map(|name| demangle(name)).unwrap_or_default();
         functions.push(Function { addresses: start..end, is_infrastructure: is_infrastructure_function(&name), name });
     }
@@ -34,7 +46,7 @@ pub(crate) fn functions(elf: &Elf<'_>) -> Vec<Function> {
 }
 
 /// The end of each function in `.eh_frame`, by its start.
-pub(crate) fn unwind_ranges(frames: &Section<'_>) -> Option<BTreeMap<u64, u64>> {
+fn unwind_ranges(frames: &Section<'_>) -> Option<BTreeMap<u64, u64>> {
     let bases = BaseAddresses::default().set_eh_frame(frames.addresses.start);
     let frames = frames.read_all()?;
     let frames = EhFrame::new(&frames, LittleEndian);
@@ -49,6 +61,19 @@ pub(crate) fn unwind_ranges(frames: &Section<'_>) -> Option<BTreeMap<u64, u64>> 
         }
     }
     Some(ranges)
+}
+
+/// Like [`unwind_ranges`], but only for the functions that contain one of the addresses.
+pub(crate) fn unwind_ranges_at(elf: &Elf<'_>, addresses: &BTreeSet<u64>) -> Option<BTreeMap<u64, u64>> {
+    if elf.section(".eh_frame_hdr").is_none() {
+        // Without that index, each lookup would read the whole table.
+        let mut ranges = unwind_ranges(elf.section(".eh_frame")?)?;
+        ranges.retain(|start, end| addresses.range(*start..).next().is_some_and(|address| *address < *end));
+        return Some(ranges);
+    }
+    let table = UnwindTable::of(elf)?;
+    let entries = addresses.iter().filter_map(|address| table.entry_at(*address));
+    Some(entries.map(|entry| (entry.initial_address(), entry.end_address())).collect())
 }
 
 pub(crate) fn demangle(symbol: &str) -> String {

@@ -8,7 +8,7 @@ use addr2line::Context;
 use gimli::{DwarfSections, EndianSlice, LittleEndian};
 
 use crate::elf::Elf;
-use crate::functions::{Function, demangle, functions};
+use crate::functions::{Function, demangle, functions_at};
 
 /// Larger debug information would take too much time and memory.
 const MAX_DEBUG_INFO_BYTES: u64 = 128 << 20;
@@ -21,7 +21,8 @@ pub fn source_names(file: &File, offsets: &[u64]) -> BTreeMap<u64, Vec<String>> 
     let Some(text) = elf.section(".text") else { return BTreeMap::new() };
     let sections = debug_sections(&elf);
     let debug_info = Context::from_dwarf(sections.borrow(|bytes| EndianSlice::new(bytes, LittleEndian))).ok();
-    let functions = functions(&elf);
+    let addresses = offsets.iter().map(|offset| text.address_of(*offset)).collect();
+    let functions = functions_at(&elf, &addresses);
     let names_at = |address| {
         let with_inlined = debug_info.as_ref().and_then(|context| names_in_debug_info(context, address));
         with_inlined.unwrap_or_else(|| Vec::from_iter(symbol_name(&functions, address)))

@@ -2,9 +2,14 @@
 
 use std::fs::File;
 
-use gimli::{BaseAddresses, CfaRule, EhFrame, LittleEndian, RegisterRule, UnwindContext, UnwindSection, X86_64};
+use gimli::{
+    BaseAddresses, CfaRule, EhFrame, EhFrameHdr, EndianSlice, FrameDescriptionEntry, LittleEndian, RegisterRule,
+    UnwindContext, UnwindSection, X86_64,
+};
 
 use crate::elf::Elf;
+
+const ADDRESS_BYTES: u8 = 8;
 
 /// The registers that locate a stack frame.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +25,8 @@ pub struct FrameRegisters {
 /// The `.eh_frame` section of a program or library.
 pub struct UnwindTable {
     bytes: Vec<u8>,
+    /// The section `.eh_frame_hdr`, which is sorted by address. Static programs may have none.
+    index: Vec<u8>,
     bases: BaseAddresses,
     /// Converts the file offset of an instruction to the address that the linker has chosen.
     offset_to_address: u64,
@@ -37,13 +44,28 @@ impl UnwindTable {
     /// `None` if the file has none, as in Go.
     #[must_use]
     pub fn read(file: &File) -> Option<Self> {
-        let elf = Elf::open(file)?;
+        Self::of(&Elf::open(file)?)
+    }
+
+    pub(crate) fn of(elf: &Elf<'_>) -> Option<Self> {
+        let index_start = elf.section(".eh_frame_hdr").map_or(0, |index| index.addresses.start);
         let frames = elf.section(".eh_frame")?;
         Some(Self {
             bytes: frames.read_all()?,
-            bases: BaseAddresses::default().set_eh_frame(frames.addresses.start),
+            index: elf.bytes(".eh_frame_hdr"),
+            bases: BaseAddresses::default().set_eh_frame(frames.addresses.start).set_eh_frame_hdr(index_start),
             offset_to_address: elf.section(".text")?.address_of(0),
         })
+    }
+
+    /// The entry of the function that contains this address.
+    pub(crate) fn entry_at(&self, address: u64) -> Option<FrameDescriptionEntry<EndianSlice<'_, LittleEndian>>> {
+        let table = EhFrame::new(&self.bytes, LittleEndian);
+        let header = EhFrameHdr::new(&self.index, LittleEndian).parse(&self.bases, ADDRESS_BYTES).ok();
+        match header.as_ref().and_then(|header| header.table()) {
+            Some(index) => index.fde_for_address(&table, &self.bases, address, EhFrame::cie_from_offset).ok(),
+            None => table.fde_for_address(&self.bases, address, EhFrame::cie_from_offset).ok(),
+        }
     }
 
     /// Unwinds the frame whose instruction is at this file offset. `None` if the table has no simple rule for it.
@@ -51,7 +73,7 @@ impl UnwindTable {
         let address = offset.wrapping_add(self.offset_to_address);
         let table = EhFrame::new(&self.bytes, LittleEndian);
         let mut context = UnwindContext::new();
-        let row = table.unwind_info_for_address(&self.bases, &mut context, address, EhFrame::cie_from_offset).ok()?;
+        let row = self.entry_at(address)?.unwind_info_for_address(&table, &self.bases, &mut context, address).ok()?;
         let stack = match *row.cfa() {
             CfaRule::RegisterAndOffset { register: X86_64::RSP, offset } => frame.stack.checked_add_signed(offset)?,
             CfaRule::RegisterAndOffset { register: X86_64::RBP, offset } => frame.base.checked_add_signed(offset)?,

@@ -96,7 +96,8 @@ enum State {
     },
 }
 
-const KILL_DEADLINE: Duration = Duration::from_secs(10);
+/// The processes are dead before this wait begins. But after a crash, the tracer may still be reading their debug information.
+const KILL_DEADLINE: Duration = Duration::from_secs(120);
 const LAST_LINES: usize = 15;
 
 impl Node {
