@@ -101,6 +101,8 @@ pub struct Observations {
     pub missed_files: Vec<MissedFiles>,
     /// The nodes in whose name operations succeeded while they were paused or dead.
     pub bypassed_nodes: Vec<String>,
+    /// The failed write that has ended the aging of the initial data early.
+    pub aging_error: Option<String>,
     /// The nodes that had a damaged file.
     pub damaged_nodes: Vec<DamagedNode>,
     /// The behaviors of the plan that have changed what a power loss has left.

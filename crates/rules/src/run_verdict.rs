@@ -152,7 +152,7 @@ impl RunVerdict {
         replicas::add_divergence(run, &mut checks);
         checks.extend(assertions);
         checks.extend_from_slice(&observed.programs.checks);
-        checks.extend(liveness::checks(run));
+        checks.extend(liveness::checks(run, &faults));
         checks.extend_from_slice(&observed.server_checks);
         checks.extend(liveness::of_survivors(run));
         if let Some(violation) = &run.wrong_exchange

@@ -32,6 +32,7 @@ pub(crate) fn problems(run: &FinishedRun, faults: &[FaultInterval], checks: &[Ch
     problems.extend(client_error(run));
     problems.extend_from_slice(&run.observed.programs.trust_problems);
     problems.extend(data_out_of_reach(run, faults));
+    problems.extend(failed_aging(run));
     problems.extend(failed_fault(faults));
     problems.extend(invalid_response(run));
     problems.extend(unexpected_exits(run));
@@ -109,6 +110,12 @@ fn data_out_of_reach(run: &FinishedRun, faults: &[FaultInterval]) -> Option<Trus
     let has_lost_power = faults.iter().any(|fault| fault.known_kind() == Some(FaultKind::Power));
     let detail = "no node synced its data folder, and other files can't be observed: the processes were not traced";
     (has_lost_power && run.observed.is_untraced && !has_synced).then(|| Untrusted::DataOutOfReach.because(detail))
+}
+
+/// The user or a regression test has asked for aged data, and did not get it.
+fn failed_aging(run: &FinishedRun) -> Option<TrustProblem> {
+    let error = run.observed.aging_error.as_ref().filter(|_| !run.plan.is_aging_optional)?;
+    Some(Untrusted::FailedAging.because(error))
 }
 
 /// The fault could not be injected, or the system did what it should have made impossible.

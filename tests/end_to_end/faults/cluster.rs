@@ -100,6 +100,18 @@ fn a_custom_fault_that_is_not_confirmed_does_not_count() {
 }
 
 #[test]
+fn a_fault_that_fails_to_begin_or_to_end_causes_no_liveness_finding() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3", "pkill"]) {
+        return;
+    }
+    for name in ["half-begun", "stuck"] {
+        let run = scheduled(&format!("{SERVER} --simulate"), &[(1.0, 1.0, name, "")]);
+        assert_eq!(run.verdict()["verdict"], "unknown", "{}", run.output);
+        assert!(run.history().contains("no response before the deadline"), "{}", run.output);
+    }
+}
+
+#[test]
 fn no_other_fault_starts_a_server_that_a_custom_fault_has_stopped() {
     if has(&["python3", "pkill"]) {
         let run = scheduled(SERVER, &[(1.0, 2.0, "offline", ""), (1.5, 0.2, "kill", "")]);

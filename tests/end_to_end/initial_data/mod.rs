@@ -89,6 +89,13 @@ fn data_outside_of_the_data_folder_is_not_reported_as_lost() {
     expect_aging_in_run(&run, "symbolic link");
 }
 
+#[test]
+fn a_run_whose_aging_is_rejected_does_not_pass() {
+    let Some(project) = Project::new() else { return };
+    project.edit("store.py", "self.respond(200)", "self.respond(400 if '00000' in self.path else 200)");
+    project.test(AGED).output.expect_printed(2, &["the data could not be aged"]);
+}
+
 fn expect_aging_in_run(run: &Run, reason: &str) {
     run.expect_verdict("valid", 0);
     assert!(run.output.stderr.contains(reason), "{}", run.output);

@@ -15,6 +15,7 @@ mod silences;
 use rashomon_core::{Time, list_nodes};
 use rashomon_history::duration;
 use rashomon_plan::{CheckResult, FinishedRun, NotRecovered, Plan, Stall, StallExcuse, StalledRequests, Symptom};
+use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{Gap, Goal, GoalId, KnownKind, Required, Signature, TrustProblem, Untrusted};
 
 pub use monitor::{Checkpoint, Disturbance, Monitor, RequestId};
@@ -26,11 +27,18 @@ const CHECK_NAME: &str = "liveness";
 const MIN_ATTEMPTS: u64 = 3;
 
 /// The violations of the rule.
-pub(crate) fn checks(run: &FinishedRun) -> Vec<CheckResult> {
-    let proven = stalls(run).filter(|stall| stall.excuse.is_none());
+///
+/// A fault that has failed to begin or to end may block its nodes for good. Only earlier stalls count then, and the trust rule reports the fault.
+pub(crate) fn checks(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<CheckResult> {
+    let failed_fault_at = faults.iter().filter(|fault| fault.failed.is_some()).map(|fault| fault.started_at).min();
+    let is_early = |stall: &Stall| failed_fault_at.is_none_or(|time| stall.until <= time);
+    let proven = stalls(run).filter(|stall| stall.excuse.is_none() && is_early(stall));
     let mut checks = Vec::from_iter(proven.filter_map(|stall| of_stall(&run.plan, stall)));
     // The stall of the only node is also one of the cluster.
     checks.dedup_by(|next, first| next.failures[0].signature == first.failures[0].signature);
+    if failed_fault_at.is_some() {
+        return checks;
+    }
     if let Some(problem) = &run.observed.not_recovered
         && problem.is_violation
         && !(problem.may_need_time && may_have_backlog(run))

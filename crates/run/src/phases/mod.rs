@@ -139,8 +139,8 @@ pub(crate) async fn observe(
     let (mut run, ready_after) = Run::set_up(plan, folder, archive.as_ref(), inside, stop, progress).await?;
     // The command may ask the server.
     let system_version = if plan.starts_nodes_in_round() { None } else { run.read_version(folder).await? };
-    let aged_keys = match archive {
-        Some(archive) => archive.into_aged_keys(),
+    let (aged_keys, failed_write) = match archive {
+        Some(archive) => (archive.into_aged_keys(), None),
         None => run.age_in_run().await?,
     };
     let tests = Tests::prepare(&run).await.map_err(|error| run.assertions.explain(error))?;
@@ -299,6 +299,7 @@ pub(crate) async fn observe(
         stopped_at,
         harness_error: harness_error.map(|error| format!("{error:#}")),
         not_recovered,
+        aging_error: failed_write.map(|write| write.to_string()),
         unrecovered_survivors,
         stalls,
         rounds,

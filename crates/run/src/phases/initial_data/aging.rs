@@ -41,7 +41,7 @@ const FIRST_VALUE: i64 = 1_000_000_000;
 /// A write that no node has accepted within `ready_s`.
 #[derive(thiserror::Error, Debug)]
 #[error("after {writes} writes, `{call}` failed: {error}")]
-pub(super) struct FailedWrite {
+pub(in crate::phases) struct FailedWrite {
     writes: u32,
     call: Call,
     error: String,
@@ -60,15 +60,15 @@ struct Aging<'a> {
 
 impl Run<'_> {
     /// Ages the data after a first start in this run, and restarts the nodes, as if their data came from the cache. If a write or
-    /// the restart fails, the later phases find out why.
-    pub(in crate::phases) async fn age_in_run(&mut self) -> Result<AgedKeys> {
+    /// the restart fails, the run goes on, because the later phases may prove a violation.
+    pub(in crate::phases) async fn age_in_run(&mut self) -> Result<(AgedKeys, Option<FailedWrite>)> {
         if self.plan.initial_data.max_writes().is_none() {
-            return Ok(AgedKeys::default());
+            return Ok(Default::default());
         }
         self.assertions.mark_start();
         let (keys, failed_write) = self.age_data().await?;
         if failed_write.is_some() || self.is_broken() {
-            return Ok(keys);
+            return Ok((keys, failed_write));
         }
         sleep(SETTLE_TIME).await;
         self.cluster.terminate()?;
@@ -77,7 +77,7 @@ impl Run<'_> {
         self.cluster.start_again()?;
         let _ = self.wait_until(Watch::is_settled).await;
         self.starts = Starts::of_ready_cluster();
-        Ok(keys)
+        Ok((keys, None))
     }
 
     /// Makes the writes of [`InitialData::Aged`], until its number or the budget is reached, or one of them fails.
