@@ -19,8 +19,8 @@ use crate::{EndedRun, KnownFindings, RunRecord, RunStatus, SeriesSummary, Strate
 const MAX_FIRST_ERRORS: u64 = 3;
 /// Later it gives up after this many in a row: the machine has a problem.
 const MAX_CONSECUTIVE_ERRORS: u64 = 10;
-/// Enough to include each frequent scenario.
-const PREVIEWED_SEEDS: u64 = 10;
+/// Enough to tell the frequent scenarios from the rare ones.
+const PREVIEWED_SEEDS: u64 = 50;
 
 /// Runs with the same options and different seeds.
 pub struct Swarm {

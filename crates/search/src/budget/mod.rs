@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rashomon_core::Rng;
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::{InitialData, Plan};
+use rashomon_plan::Plan;
 use rashomon_report::GoalId;
 
 use crate::{RunRecord, RunStatus};
@@ -36,7 +36,7 @@ pub(crate) struct PlanFeatures {
     scenario: Option<String>,
     servers: u16,
     burst_requests: u64,
-    is_aged: bool,
+    is_aging_optional: bool,
     /// Everything that may trigger a bug.
     triggers: BTreeSet<Feature>,
 }
@@ -47,7 +47,7 @@ impl PlanFeatures {
             scenario: plan.scenario.clone(),
             servers: plan.layout().servers,
             burst_requests: plan.burst.map_or(0, |burst| burst.requests),
-            is_aged: matches!(plan.initial_data, InitialData::Aged { .. }),
+            is_aging_optional: plan.is_aging_optional,
             triggers: risks::features(plan),
         }
     }
@@ -69,8 +69,6 @@ pub(crate) struct Budget {
     consecutive_skips: u32,
     /// Of all runs that have ended.
     requests: u64,
-    /// Whether any plan so far was without aged data.
-    has_new_data: bool,
 }
 
 impl Budget {
@@ -89,7 +87,6 @@ impl Budget {
         let recent_plans = self.recent_plans.entry(plan.scenario.clone()).or_default();
         recent_plans.push_front(plan.triggers.clone());
         recent_plans.truncate(COMPARED_PLANS);
-        self.has_new_data |= !plan.is_aged;
         let is_needed = needed_faults.iter().any(|kind| plan.triggers.contains(&Feature::Fault(*kind)));
         let must_run = self.consecutive_skips >= MAX_CONSECUTIVE_SKIPS || is_needed;
         let is_too_large = self.is_too_large(&plan);
@@ -111,7 +108,7 @@ impl Budget {
     /// Whether the plan costs too much for the time that the search has had.
     fn is_too_large(&self, plan: &PlanFeatures) -> bool {
         // If the user has asked for aged data, there is nothing else to run.
-        let ages_too_early = plan.is_aged && self.has_new_data && self.shares.total_seconds() < SECONDS_BEFORE_AGING;
+        let ages_too_early = plan.is_aging_optional && self.shares.total_seconds() < SECONDS_BEFORE_AGING;
         ages_too_early || plan.burst_requests * REQUESTS_PER_BURST_REQUEST > self.requests
     }
 

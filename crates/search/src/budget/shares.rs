@@ -16,8 +16,10 @@ const SECONDS_BEFORE_BOOST: f64 = 60.0;
 const SITES_PER_RUN: u64 = 3;
 /// Files with random names add sites without end.
 const MAX_SITES: usize = 120;
-/// A class gets its first run when it has earned this part of an average run.
-const FIRST_RUN_PART: f64 = 0.5;
+/// A class starts when it has earned this many average runs. There may be twenty classes, and a short search needs its time for the main ones.
+const ENTRY_RUNS: f64 = 2.0;
+/// Until the first run has ended, only the numbers of runs matter.
+const ASSUMED_RUN_SECONDS: f64 = 1.0;
 
 #[derive(Default)]
 pub(super) struct TimeShares {
@@ -74,14 +76,30 @@ impl TimeShares {
         {
             return class != boosted;
         }
-        let total_weight: u64 = self.classes.values().map(|usage| usage.weight).sum();
-        let share = own.weight as f64 / total_weight as f64;
-        if own.started_runs == 0 {
-            // There may be twenty classes. If each got its first run at once, a short search would have time for nothing else.
-            let first_seconds = self.mean_seconds();
-            return share * (all_seconds + first_seconds) < FIRST_RUN_PART * first_seconds;
+        // One more run is shared out, so that some class is always below its share.
+        let seconds_per_weight = self.seconds_per_weight(all_seconds + self.mean_seconds());
+        self.expected_seconds(own) + self.entry_seconds() > own.weight as f64 * seconds_per_weight
+    }
+
+    /// The time that each class must earn before its first run.
+    fn entry_seconds(&self) -> f64 {
+        ENTRY_RUNS * self.mean_seconds()
+    }
+
+    /// What a unit of weight earns if the classes use up exactly this time. Those that are too rare for a first run use none of it.
+    fn seconds_per_weight(&self, seconds: f64) -> f64 {
+        let mut weights = Vec::from_iter(self.classes.values().map(|usage| usage.weight));
+        weights.sort_unstable();
+        let mut earned_seconds = seconds;
+        let mut total_weight = 0;
+        let mut rate = f64::INFINITY;
+        for weight in weights.into_iter().rev() {
+            earned_seconds += self.entry_seconds();
+            total_weight += weight;
+            // A further class only lowers the rate if it earns more than its entry.
+            rate = rate.min(earned_seconds / total_weight as f64);
         }
-        self.expected_seconds(own) > share * all_seconds
+        rate
     }
 
     /// `None` if the search has no such class, or if its first runs are over.
@@ -96,10 +114,10 @@ impl TimeShares {
         self.classes.values().map(|usage| usage.seconds).sum()
     }
 
-    /// The mean duration of all runs, or 0 before the first one has ended.
+    /// The mean duration of all runs that have ended.
     pub(super) fn mean_seconds(&self) -> f64 {
         let runs: u64 = self.classes.values().map(|usage| usage.ended_runs).sum();
-        self.total_seconds() / runs.max(1) as f64
+        if runs == 0 { ASSUMED_RUN_SECONDS } else { self.total_seconds() / runs as f64 }
     }
 
     /// Includes the runs in progress. Otherwise all threads would start a slow scenario at the same time.

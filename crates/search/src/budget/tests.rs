@@ -22,7 +22,7 @@ fn plan(seed: u64) -> PlanFeatures {
     let fault = if has_power(seed) { FaultKind::Power } else { FaultKind::Kill };
     let mut triggers = BTreeSet::from([Feature::Fault(fault)]);
     triggers.extend(has_setting(seed).then(|| Feature::Setting("fsync=no".into())));
-    PlanFeatures { scenario: Some(scenario.into()), servers: 3, burst_requests: 0, is_aged: false, triggers }
+    PlanFeatures { scenario: Some(scenario.into()), servers: 3, burst_requests: 0, is_aging_optional: false, triggers }
 }
 
 /// Returns the seeds that have run. `result` returns the status and the seconds of a seed.
@@ -164,9 +164,8 @@ fn a_burst_waits_until_the_search_has_sent_more_requests() {
 }
 
 #[test]
-fn aging_waits_unless_all_plans_need_it() {
-    let aged = PlanFeatures { is_aged: true, ..plan(1) };
-    assert!(Budget::default().admit(0, aged.clone(), &BTreeSet::new()));
+fn optional_aging_waits() {
+    let aged = PlanFeatures { is_aging_optional: true, ..plan(1) };
     let mut budget = Budget::default();
     assert!(budget.admit(0, plan(1), &BTreeSet::new()));
     assert!(!budget.admit(1, aged.clone(), &BTreeSet::new()));
@@ -217,12 +216,32 @@ fn quick_errors_do_not_displace_other_runs() {
 }
 
 #[test]
-fn the_search_goes_on_if_the_cheap_scenario_never_comes_again() {
+fn the_search_goes_on_if_all_plans_are_too_large() {
     let mut budget = Budget::default();
-    for (seed, seconds) in [(0, 0.0), (1, 100.0)] {
-        assert!(budget.admit(seed, plan(seed), &BTreeSet::new()));
-        budget.observe(&RunRecord { seed, seconds, outcome: RunStatus::Valid, ..RunRecord::default() });
-    }
-    let skips = (2..SEEDS).position(|seed| budget.admit(seed, plan(1), &BTreeSet::new()));
+    let burst = PlanFeatures { burst_requests: 1_000, ..plan(1) };
+    let skips = (0..SEEDS).position(|seed| budget.admit(seed, burst.clone(), &BTreeSet::new()));
     assert_eq!(skips, Some(MAX_CONSECUTIVE_SKIPS as usize));
+}
+
+/// Once no scenario was allowed to make the second run, so the search skipped ahead to the seeds with aged data.
+#[test]
+fn the_main_scenario_runs_first_and_the_rare_ones_follow() {
+    const PERIOD: u64 = 10;
+    let name = |seed: u64| if seed % PERIOD < 6 { format!("rare {}", seed % PERIOD) } else { "main".into() };
+    let plan_of = |seed| PlanFeatures { scenario: Some(name(seed)), ..plan(1) };
+    let mut budget = Budget::default();
+    for seed in 0..5 * PERIOD {
+        budget.preview(&plan_of(seed));
+    }
+    let mut admitted = Vec::new();
+    for seed in 0..SEEDS {
+        if budget.admit(seed, plan_of(seed), &BTreeSet::new()) {
+            budget.observe(&RunRecord { seed, seconds: 1.0, outcome: RunStatus::Valid, ..RunRecord::default() });
+            admitted.push(seed);
+        }
+    }
+    let names = |runs: usize| BTreeSet::from_iter(admitted[..runs].iter().copied().map(name));
+    assert_eq!(names(4), ["main".to_owned()].into(), "{admitted:?}");
+    assert_eq!(names(20).len(), 7, "{admitted:?}");
+    assert!(admitted.windows(2).all(|pair| pair[1] - pair[0] <= 2 * PERIOD), "{admitted:?}");
 }
