@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 const HOLD_DURATIONS_US: [u32; 4] = [30_000, 250_000, 250_000, 500_000];
 /// The files alone are often enough.
 const FILE_HOLD_DURATIONS_US: [u32; 4] = [0, 0, 0, 250_000];
-/// The same for a hold at a counted file operation.
-const HELD_OPERATION_US: u32 = 250_000;
+/// Long enough for the other threads to respond. During a longer hold, a periodic flush often saves what the crash should lose.
+const HELD_OPERATION_US: u32 = 50_000;
 /// If the user gives no number, a fault waits for one of this many file operations.
 const MAX_RANDOM_OPERATION: u64 = 32;
 

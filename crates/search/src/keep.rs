@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use rashomon_nemesis::Event;
+use rashomon_nemesis::rounds::Delay;
 use rashomon_nemesis::rounds::{Round, RoundStep};
 use rashomon_plan::{ClockStart, FinalRead, Plan, PlayedRound, Rate, RegressionTest, StepIndex, VariationKind};
 use rashomon_report::{Failure, GoalId, KnownKind, Verdict, VerdictFile};
@@ -279,6 +280,8 @@ fn make_optional(plan: &mut Plan, played: &[PlayedRound]) {
 
 /// Replaces the numbers of file operations, because an edit that adds a line to a log file would move the crash.
 fn pin_file_operations(rounds: &mut [Round], played: &[PlayedRound]) {
+    /// A repaired server may reach the operation later, for example after a further sync.
+    const MIN_OPERATION_WAIT_MS: u32 = 400;
     for (round, played) in rounds.iter_mut().zip(played) {
         for (index, step) in round.steps.iter_mut().enumerate() {
             let RoundStep::AwaitEvent { event: event @ Event::FileOperation { .. }, timeout, .. } = step else {
@@ -286,6 +289,9 @@ fn pin_file_operations(rounds: &mut [Round], played: &[PlayedRound]) {
             };
             if let Some(pinned) = played.pinned_events.get(&index) {
                 event.clone_from(pinned);
+                if let Delay::Ms(ms) = timeout {
+                    *ms = MIN_OPERATION_WAIT_MS.max(*ms);
+                }
             } else if played.missed_steps.contains(&index) {
                 // The fault has come after the last operation.
                 *step = RoundStep::Sleep { time: *timeout };

@@ -123,6 +123,17 @@ fn a_kept_crash_in_maintenance_only_passes_if_it_reaches_its_file_operation() {
 }
 
 #[test]
+fn a_slow_maintenance_command_is_not_always_interrupted() {
+    let Some(project) = Project::new("durable_first_start = true") else { return };
+    project.edit("store.py", "def compact(self):\n", "def compact(self):\n        time.sleep(0.1)\n");
+    let test = "test ./store.toml --simulate --scenario aimed-crashes --nemesis kill,compact --time-limit 3s --seed 1";
+    project.run(test).expect_code(0);
+    let history = project.read_result("history.jsonl");
+    let first_effect = history.lines().find(|line| line.contains(r#""phase":"confirmed""#)).unwrap();
+    assert!(first_effect.contains("successful commands"), "{first_effect}");
+}
+
+#[test]
 fn each_named_maintenance_command_must_succeed_once() {
     let Some(project) = Project::new("") else { return };
     project.edit("store.toml", "[[fault]]", "[[fault]]\nname = 'backup'\nbegin = ['false']\nsafe = true\n[[fault]]");

@@ -10,6 +10,8 @@ const WRITES: FileWork = FileWork { operations: 16, sites: 4 };
 const LOAD: FileWork = FileWork { operations: 128, sites: 12 };
 const COMMAND: FileWork = FileWork { operations: 64, sites: 16 };
 const START: FileWork = FileWork { operations: 64, sites: 12 };
+/// An embedded engine opens one or two files, and most crash points of [`START`] would come after its end.
+const SHORT_START: FileWork = FileWork { operations: 8, sites: 4 };
 const STOP: FileWork = FileWork { operations: 16, sites: 8 };
 /// The first sites that a request reaches.
 const WRITE_AND_SYNC: u16 = 2;
@@ -19,10 +21,14 @@ const SITE_PERCENT: u32 = 50;
 // If an activity has fewer operations than a round waits for, the crash comes after this time. It includes a hold.
 const WRITES_TIME: Delay = Delay::Ms(400);
 const LOAD_TIME: Delay = Delay::Ms(2_000);
-const COMMAND_TIME: Delay = Delay::Ms(700);
+pub(super) const COMMAND_TIME: Delay = Delay::Ms(700);
 const START_TIME: Delay = Delay::FailoverPercent(100);
 /// The stop itself has already waited.
 const STOP_TIME: Delay = Delay::Ms(10);
+/// Writes and commands mostly end by then. A crash right after their end finds the changes that a timer would flush later.
+const QUICK_TIMES: [Delay; 2] = [Delay::Ms(20), Delay::Ms(50)];
+/// The share of their waits that are this short. The others reach slow work in the background.
+const QUICK_PERCENT: u32 = 70;
 const SHORT_RUN_MS: u64 = 15_000;
 const MIN_ROUNDS_IN_SHORT_RUN: u64 = 8;
 
@@ -69,7 +75,7 @@ impl Activity {
                 round.send(random_change(draft), &writer, draft.rng.pick(&[1, 1, 3]));
                 let operation = WRITES.crash_point(draft, is_held);
                 let event = if draft.rng.chance(mix.sync_percent) { Event::Sync } else { operation };
-                round.await_event(event, node, WRITES_TIME);
+                round.await_event(event, node, random_wait(draft, is_held, WRITES_TIME));
             }
             Self::Response => {
                 round.send(random_change(draft), node, 1);
@@ -87,7 +93,8 @@ impl Activity {
             }
             Self::Maintenance(command) => {
                 round.inject(&command.fault, node);
-                round.await_event(COMMAND.crash_point(draft, is_held), node, COMMAND_TIME);
+                let event = COMMAND.crash_point(draft, is_held);
+                round.await_event(event, node, random_wait(draft, is_held, COMMAND_TIME));
             }
             Self::Recovery | Self::CatchUp => {
                 // A recovery has the most to do after a crash in the middle of a write.
@@ -98,7 +105,8 @@ impl Activity {
                     round.await_successes(Write, draft.rng.pick(&[1, 3, 12, 30]));
                 }
                 round.restore(node);
-                await_start(draft, round, node);
+                let work = draft.rng.pick(&[&START, &SHORT_START]);
+                round.await_event(work.crash_point(draft, false), node, long_wait(draft, START_TIME));
             }
             Self::CleanStop => {
                 let Some(stop) = &mix.stop else { return };
@@ -135,6 +143,12 @@ fn random_change(draft: &mut Draft) -> Request {
     draft.rng.pick(if has_deletes { &[Change, Delete] } else { &[Change, Write] })
 }
 
+/// A hold needs the full time, and so does a command that the user has named, because it must succeed at least once.
+fn random_wait(draft: &mut Draft, is_held: bool, full: Delay) -> Delay {
+    let is_quick = !is_held && !draft.has_named_faults && draft.rng.chance(QUICK_PERCENT);
+    if is_quick { draft.rng.pick(&QUICK_TIMES) } else { full }
+}
+
 /// A short time limit of the user must still have room for several rounds.
 fn long_wait(draft: &Draft, default: Delay) -> Delay {
     let is_short = draft.has_fixed_time && draft.time_limit_ms < SHORT_RUN_MS;
@@ -142,6 +156,6 @@ fn long_wait(draft: &Draft, default: Delay) -> Delay {
 }
 
 /// Stops a node that the previous step has started.
-pub(super) fn await_start(draft: &mut Draft, round: &mut Round, node: &NodeName) {
+pub(super) fn await_first_start(draft: &mut Draft, round: &mut Round, node: &NodeName) {
     round.await_event(START.crash_point(draft, false), node, long_wait(draft, START_TIME));
 }

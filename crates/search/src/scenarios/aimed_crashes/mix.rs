@@ -1,9 +1,9 @@
 //! What a run of aimed crashes contains. One shallow bug fails most later rounds, so each run leaves some things out.
 
-use rashomon_nemesis::FaultKind;
+use rashomon_nemesis::{DiskBehavior, FaultKind};
 
 use super::activities::Activity;
-use crate::scenarios::draft::{DISK_ERRORS, LOSS_OF_UNSYNCED, TEAR};
+use crate::scenarios::draft::{DISK_ERRORS, LOSS_OF_UNSYNCED, MaintenanceCommand, TEAR};
 use crate::scenarios::{Draft, Event, FaultName};
 
 /// The crashes of a run, each as often as it should be chosen. A kill loses nothing, and `power:unsynced` everything.
@@ -14,6 +14,10 @@ const ALL_CRASHES: [&str; 4] = ["kill", TEAR, TEAR, LOSS_OF_UNSYNCED];
 const ONLY_TEARS_PERCENT: u32 = 22;
 /// The share of the other runs that only tear writes, and interrupt their repair. Few tears need a repair, so that takes many rounds.
 const ONLY_REPAIRS_PERCENT: u32 = 12;
+/// The same if sectors can tear. Even a small header then has many states to repair.
+const ONLY_REPAIRS_PERCENT_WITH_TORN_SECTORS: u32 = 40;
+/// The share of the rest that cuts the power after each response. A missing sync may only affect one type of request.
+const ONLY_RESPONSES_PERCENT: u32 = 20;
 /// The share of the rounds that get the crash which suits their activity best, if the run has it.
 const PREFERRED_CRASH_PERCENT: u32 = 80;
 /// The share of the remaining runs that have only two kinds of activities. Some bugs need the same one many times.
@@ -40,7 +44,7 @@ pub(super) struct Mix {
     /// How many writes a round begins with.
     pub(super) writes: [u16; 3],
     pub(super) keys: u16,
-    /// New keys let the files grow.
+    /// New keys let the files grow. But a wrong recovery often only shows after further writes to the same key.
     pub(super) max_calls_per_key: Option<u32>,
 }
 
@@ -59,10 +63,13 @@ impl Mix {
                 activities: vec![Activity::RareSync(event)],
                 crashes: vec![tear],
                 has_disk_errors: false,
+                max_calls_per_key: draft.rng.pick(&[None, Some(12), Some(40)]),
                 ..mix
             };
         }
-        if draft.rng.chance(ONLY_REPAIRS_PERCENT) {
+        let behaviors = draft.plan.system.abilities().configuration.disk_behaviors();
+        let tears_sectors = behaviors.contains(&DiskBehavior::TornSectors);
+        if draft.rng.chance(if tears_sectors { ONLY_REPAIRS_PERCENT_WITH_TORN_SECTORS } else { ONLY_REPAIRS_PERCENT }) {
             let crashes = draft.allowed_fault("kill").into_iter().chain([tear]).collect();
             return Self {
                 activities: vec![Activity::Recovery],
@@ -71,6 +78,11 @@ impl Mix {
                 sync_percent: 100,
                 ..mix
             };
+        }
+        if let Some(loss) = draft.allowed_fault(LOSS_OF_UNSYNCED)
+            && draft.rng.chance(ONLY_RESPONSES_PERCENT)
+        {
+            return Self { activities: vec![Activity::Response], crashes: vec![loss], has_disk_errors: false, ..mix };
         }
         mix
     }
@@ -94,8 +106,17 @@ impl Mix {
             sync_percent: draft.rng.pick(if can_tear { &[30, 80] } else { &[0] }),
             writes: draft.rng.pick(&[[1, 1, 2], [1, 3, 6], [1, 3, 6], [2, 8, 30]]),
             keys: draft.rng.pick(&[1, 2, 2, 3]),
-            max_calls_per_key: draft.rng.pick(&[None, Some(12), Some(40)]),
+            max_calls_per_key: draft.rng.pick(&[None, None, None, Some(40)]),
         }
+    }
+
+    /// One of its maintenance commands, if it has any.
+    pub(super) fn command(&self, draft: &mut Draft) -> Option<MaintenanceCommand> {
+        let commands = Vec::from_iter(self.activities.iter().filter_map(|activity| match activity {
+            Activity::Maintenance(command) => Some(command),
+            _ => None,
+        }));
+        (!commands.is_empty()).then(|| draft.rng.pick(&commands).clone())
     }
 
     pub(super) fn crash(&self, draft: &mut Draft) -> Option<FaultName> {

@@ -10,8 +10,9 @@ use rashomon_nemesis::DiskBehavior;
 
 use super::NodeChoice::{Connected, Follower, Leader};
 use super::Request::{Read, Write};
+use super::draft::MaintenanceCommand;
 use super::{Delay, Draft, Event, FaultName, NodeName, Round, Scenario};
-use activities::Activity;
+use activities::{Activity, COMMAND_TIME};
 use mix::Mix;
 
 pub(crate) const AIMED_CRASHES: Scenario = Scenario::new(
@@ -54,6 +55,9 @@ fn build(draft: &mut Draft) {
     if may_crash_first_start(draft) && draft.rng.chance(FIRST_START_PERCENT) {
         draft.add_round(|draft, round| crash_first_start(draft, round, &mix));
     }
+    if let Some(command) = mix.command(draft) {
+        draft.add_round(|_, round| complete_command(round, &command));
+    }
     for _ in 0..draft.rng.between(MIN_ROUNDS, MAX_ROUNDS) {
         draft.add_round(|draft, round| interrupt_activity(draft, round, &mix));
     }
@@ -72,10 +76,19 @@ fn crash_first_start(draft: &mut Draft, round: &mut Round, mix: &Mix) {
     let Some(crash) = mix.crash(draft) else { return };
     let node = round.pick("node", Connected);
     round.start_for_first_time();
-    activities::await_start(draft, round, &node);
+    activities::await_first_start(draft, round, &node);
     round.inject(&crash, &node);
     round.restore(&node);
     round.await_successes(Read, 1);
+}
+
+/// The other rounds may interrupt every command, and then nothing would show that the commands work at all.
+fn complete_command(round: &mut Round, command: &MaintenanceCommand) {
+    round.await_successes(Write, 1);
+    let node = round.pick("node", if command.needs_leader { Leader } else { Connected });
+    round.inject(&command.fault, &node);
+    round.sleep(COMMAND_TIME);
+    round.heal();
 }
 
 fn interrupt_activity(draft: &mut Draft, round: &mut Round, mix: &Mix) {
