@@ -10,8 +10,6 @@ const WRITES: FileWork = FileWork { operations: 16, sites: 4 };
 const LOAD: FileWork = FileWork { operations: 128, sites: 12 };
 const COMMAND: FileWork = FileWork { operations: 64, sites: 16 };
 const START: FileWork = FileWork { operations: 64, sites: 12 };
-/// An embedded engine opens one or two files, and most crash points of [`START`] would come after its end.
-const SHORT_START: FileWork = FileWork { operations: 8, sites: 4 };
 const STOP: FileWork = FileWork { operations: 16, sites: 8 };
 /// The first sites that a request reaches.
 const WRITE_AND_SYNC: u16 = 2;
@@ -105,8 +103,7 @@ impl Activity {
                     round.await_successes(Write, draft.rng.pick(&[1, 3, 12, 30]));
                 }
                 round.restore(node);
-                let work = draft.rng.pick(&[&START, &SHORT_START]);
-                round.await_event(work.crash_point(draft, false), node, long_wait(draft, START_TIME));
+                round.await_event(START.crash_point(draft, false), node, long_wait(draft, START_TIME));
             }
             Self::CleanStop => {
                 let Some(stop) = &mix.stop else { return };

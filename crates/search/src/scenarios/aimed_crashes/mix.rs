@@ -1,6 +1,6 @@
 //! What a run of aimed crashes contains. One shallow bug fails most later rounds, so each run leaves some things out.
 
-use rashomon_nemesis::{DiskBehavior, FaultKind};
+use rashomon_nemesis::FaultKind;
 
 use super::activities::Activity;
 use crate::scenarios::draft::{DISK_ERRORS, LOSS_OF_UNSYNCED, MaintenanceCommand, TEAR};
@@ -14,8 +14,6 @@ const ALL_CRASHES: [&str; 4] = ["kill", TEAR, TEAR, LOSS_OF_UNSYNCED];
 const ONLY_TEARS_PERCENT: u32 = 22;
 /// The share of the other runs that only tear writes, and interrupt their repair. Few tears need a repair, so that takes many rounds.
 const ONLY_REPAIRS_PERCENT: u32 = 12;
-/// The same if sectors can tear. Even a small header then has many states to repair.
-const ONLY_REPAIRS_PERCENT_WITH_TORN_SECTORS: u32 = 40;
 /// The share of the rest that cuts the power after each response. A missing sync may only affect one type of request.
 const ONLY_RESPONSES_PERCENT: u32 = 20;
 /// The share of the rounds that get the crash which suits their activity best, if the run has it.
@@ -67,9 +65,7 @@ impl Mix {
                 ..mix
             };
         }
-        let behaviors = draft.plan.system.abilities().configuration.disk_behaviors();
-        let tears_sectors = behaviors.contains(&DiskBehavior::TornSectors);
-        if draft.rng.chance(if tears_sectors { ONLY_REPAIRS_PERCENT_WITH_TORN_SECTORS } else { ONLY_REPAIRS_PERCENT }) {
+        if draft.rng.chance(ONLY_REPAIRS_PERCENT) {
             let crashes = draft.allowed_fault("kill").into_iter().chain([tear]).collect();
             return Self {
                 activities: vec![Activity::Recovery],

@@ -31,8 +31,9 @@ impl Supervisor {
             nr::msync => "a mapped file".into(),
             _ => return None,
         };
+        let is_kernel_file = path.starts_with("/dev/") || path.starts_with("/proc/");
         // Whether Python fills its cache depends on the machine, and the marker is our own file.
-        if path.starts_with("/dev/") || path.contains("__pycache__") || path.ends_with(STARTED_MARKER) {
+        if is_kernel_file || path.contains("__pycache__") || path.ends_with(STARTED_MARKER) {
             return None;
         }
         // The name of a file without links has its inode, which differs between runs.
