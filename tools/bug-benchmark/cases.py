@@ -11,9 +11,11 @@ FOLDER = Path(__file__).resolve().parent
 ROOT = FOLDER.parents[1]
 REAL_SYSTEMS = tomllib.loads((ROOT / "tools/real-bugs/bugs.toml").read_text())
 PLANTED_SYSTEMS = tomllib.loads((FOLDER / "planted/bugs.toml").read_text())
+RACES = tomllib.loads((FOLDER / "races/bugs.toml").read_text())
 QUICK_GROUPS = tomllib.loads((FOLDER / "quick.toml").read_text())["group"]
 BINARY_BUDGET_S = 60
 SIMULATION_BUDGET_S = 30
+RACE_BUDGET_S = 20
 REAL_BUDGET_S = 600
 
 
@@ -59,6 +61,14 @@ def simulation_cases(server):
         yield any_failure_case(f"sim-{system}-control", [system], SIMULATION_BUDGET_S, is_control=True)
 
 
+def race_cases():
+    for race in RACES:
+        arguments = ["tools/bug-benchmark/races/server.toml", f"--set=race={race}"]
+        repaired = [*arguments, "--set=repaired=true"]
+        yield any_failure_case(f"race-{race}", arguments, RACE_BUDGET_S, needs_installation=True)
+        yield any_failure_case(f"race-{race}-control", repaired, RACE_BUDGET_S, is_control=True, needs_installation=True)
+
+
 def real_cases():
     for name, system in REAL_SYSTEMS.items():
         bugs = system["bug"]
@@ -74,6 +84,7 @@ def catalog(server):
     """Maps the name of each suite, case and bug to its cases. `server` is the binary with our servers."""
     suites = {system: list(binary_cases(system, server)) for system in PLANTED_SYSTEMS}
     suites["simulation"] = list(simulation_cases(server))
+    suites["races"] = list(race_cases())
     suites["real"] = list(real_cases())
     cases = [case for suite in suites.values() for case in suite]
     by_bug = {bug: [replace(case, targets=[bug])] for case in cases if not case.is_control for bug in case.targets}

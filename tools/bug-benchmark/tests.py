@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 
 import conditions
-from cases import FOLDER, PLANTED_SYSTEMS, REAL_SYSTEMS, ROOT, catalog
+from cases import FOLDER, PLANTED_SYSTEMS, RACES, REAL_SYSTEMS, ROOT, catalog
 from runs import Run
 from tries import Result
 
@@ -17,6 +17,7 @@ RASHOMON = Path(os.environ["RASHOMON"]).resolve()
 CATALOG = catalog(RASHOMON)
 REQUIRED_FIELDS = {"id", "about", "source", "signature"}
 OPTIONAL_FIELDS = {"fixed", "condition", "hints", "script", "proven"}
+BUG_LISTS = "".join((ROOT / "docs" / page).read_text() for page in ["evidence/real-bugs.md", "internals/bug-benchmark.md"])
 RESTART = "[INFO]  raft: entering follower state\n" * 200
 
 
@@ -34,7 +35,7 @@ class Lists(unittest.TestCase):
         assert ("hints" in bug) != ("script" in bug), "needs either hints or a script"
         assert "fixed" not in bug or "control" in system, "is fixed, but has no control"
         assert "condition" not in bug or hasattr(conditions, bug["condition"]), "unknown condition"
-        assert f"[{bug['id']}]" in (ROOT / "docs/evidence/real-bugs.md").read_text(), "not in the published table"
+        assert f"[{bug['id']}]" in BUG_LISTS, "not listed in the docs"
         re.compile(bug["signature"])
         for word in shlex.split(bug.get("hints") or bug["script"]):
             assert "/" not in word or (ROOT / word).exists(), f"{word} does not exist"
@@ -44,15 +45,21 @@ class Lists(unittest.TestCase):
             for bug in system["bugs"]:
                 self.assertEqual(CATALOG[f"sim-{bug}"][0].arguments[0], name)
 
+    def test_racy_functions_exist(self):
+        for race in RACES.values():
+            source = (FOLDER / "races" / race["file"]).read_text()
+            for function in race["functions"]:
+                self.assertIn(f"{function}(", source)
+
     def test_descriptions_are_valid(self):
-        for system in {case.arguments[0] for suite in ["real", *PLANTED_SYSTEMS] for case in CATALOG[suite]}:
+        for system in {case.arguments[0] for suite in ["real", "races", *PLANTED_SYSTEMS] for case in CATALOG[suite]}:
             with tempfile.TemporaryDirectory() as folder:
                 campaign = Path(folder, "campaign.toml")
                 campaign.write_text(f"[[runs]]\nsystem = '{ROOT / system if '/' in system else system}'\n")
                 subprocess.run([RASHOMON, "campaign", campaign, "--dry-run"], cwd=folder, stdout=subprocess.DEVNULL, check=True)
 
-    def test_quick_takes_at_most_20_minutes(self):
-        self.assertLessEqual(sum(case.budget_s for case in CATALOG["quick"]), 20 * 60)
+    def test_quick_takes_at_most_25_minutes(self):
+        self.assertLessEqual(sum(case.budget_s for case in CATALOG["quick"]), 25 * 60)
 
 
 def is_found(bug, signature, outcome="invalid", log=""):

@@ -25,7 +25,7 @@ pub struct CodeMap {
     pub functions: Vec<Site>,
     /// The first instruction of each basic block.
     pub blocks: Vec<Site>,
-    /// The atomic instructions and the calls of locks, and the instruction after each.
+    /// The atomic instructions and the calls of locks and their wrappers, and the instruction after each.
     pub locks: Vec<Site>,
     /// In the order of `functions`; empty if not known.
     pub(crate) names: Vec<String>,
@@ -67,7 +67,7 @@ impl CodeMap {
         if listed_bytes < (text.addresses.end - text.addresses.start) / MAX_UNLISTED_RATIO {
             return Err(UnreadableCode::NoFunctions);
         }
-        let locks = Locks::of(&elf, &functions);
+        let locks = Locks::of(&elf, text, &functions);
         let mut map = Self::default();
         for function in functions.iter().filter(|function| !function.is_infrastructure) {
             let start = function.addresses.start;

@@ -7,8 +7,12 @@ use std::io::{Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
+use flate2::read::ZlibDecoder;
 use object::LittleEndian;
-use object::elf::{EM_X86_64, FileHeader64, Rela64, STT_FUNC, SectionHeader64, Sym64};
+use object::elf::{
+    CompressionHeader64, EM_X86_64, FileHeader64, R_X86_64_RELATIVE, Rela64, SHF_COMPRESSED, STT_FUNC, SectionHeader64,
+    Sym64,
+};
 use object::pod::{Pod, slice_from_all_bytes};
 use object::read::elf::{FileHeader, SectionHeader, Sym};
 use object::read::{ReadCache, ReadCacheOps};
@@ -64,7 +68,25 @@ impl<'a> Elf<'a> {
             let symbol = symbols.get(relocation.r_sym(LittleEndian, false) as usize)?;
             (!symbol.name.is_empty()).then(|| (relocation.r_offset.get(LittleEndian), symbol.name.clone()))
         };
-        [".rela.plt", ".rela.dyn"].into_iter().flat_map(|name| self.entries(name)).filter_map(import).collect()
+        self.relocations().filter_map(import).collect()
+    }
+
+    /// The pointers into this file that the loader sets, by their own addresses.
+    pub(crate) fn own_pointers(&self) -> BTreeMap<u64, u64> {
+        let symbols = self.symbol_table(".dynsym", ".dynstr");
+        let pointer = |relocation: Rela64<LittleEndian>| {
+            let target = if relocation.r_type(LittleEndian, false) == R_X86_64_RELATIVE {
+                relocation.r_addend.get(LittleEndian).cast_unsigned()
+            } else {
+                symbols.get(relocation.r_sym(LittleEndian, false) as usize)?.address
+            };
+            (target != 0).then(|| (relocation.r_offset.get(LittleEndian), target))
+        };
+        self.relocations().filter_map(pointer).collect()
+    }
+
+    fn relocations(&self) -> impl Iterator<Item = Rela64<LittleEndian>> {
+        [".rela.plt", ".rela.dyn"].into_iter().flat_map(|name| self.entries(name))
     }
 
     fn symbol_table(&self, table: &str, names: &str) -> Vec<Symbol> {
@@ -95,6 +117,7 @@ pub(crate) fn name_at(table: &[u8], position: usize) -> Option<String> {
 pub(crate) struct Section<'a> {
     file: &'a File,
     offset: u64,
+    is_compressed: bool,
     pub(crate) addresses: Range<u64>,
 }
 
@@ -103,7 +126,8 @@ impl<'a> Section<'a> {
         let (offset, len) = header.file_range(LittleEndian)?;
         let start = header.sh_addr(LittleEndian);
         let is_in_file = len <= MAX_READ_BYTES && offset.checked_add(len)? <= file.metadata().ok()?.len();
-        is_in_file.then_some(Self { file, offset, addresses: start..start.checked_add(len)? })
+        let is_compressed = header.sh_flags(LittleEndian).contains(SHF_COMPRESSED);
+        is_in_file.then_some(Self { file, offset, is_compressed, addresses: start..start.checked_add(len)? })
     }
 
     pub(crate) fn offset_of(&self, address: u64) -> u64 {
@@ -122,6 +146,21 @@ impl<'a> Section<'a> {
         let mut bytes = vec![0; (part.end - part.start) as usize];
         self.file.read_exact_at(&mut bytes, self.offset_of(part.start)).ok()?;
         Some(bytes)
+    }
+
+    /// Go compresses its debug information with zlib. `None` for other formats, and if the result is too large.
+    pub(crate) fn read_decompressed(&self, max_bytes: u64) -> Option<Vec<u8>> {
+        if self.addresses.end - self.addresses.start > max_bytes {
+            return None;
+        }
+        let stored = self.read_all()?;
+        if !self.is_compressed {
+            return Some(stored);
+        }
+        let stream = stored.get(size_of::<CompressionHeader64<LittleEndian>>()..)?;
+        let mut bytes = Vec::new();
+        ZlibDecoder::new(stream).take(max_bytes).read_to_end(&mut bytes).ok()?;
+        ((bytes.len() as u64) < max_bytes).then_some(bytes)
     }
 
     pub(crate) fn read_all(&self) -> Option<Vec<u8>> {

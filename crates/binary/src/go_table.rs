@@ -1,6 +1,8 @@
 //! The table with which the runtime of Go 1.16 and later prints stack traces. See `pcHeader` in its `runtime/symtab.go`.
 
-use crate::elf::{Elf, Symbol, name_at};
+use std::fs::File;
+
+use crate::elf::{Elf, Section, Symbol, name_at};
 use crate::functions::Function;
 use crate::infrastructure::is_go_infrastructure;
 
@@ -28,9 +30,19 @@ struct Layout {
     width: usize,
 }
 
+/// Whether the file has Go code. It may have C code, too.
+#[must_use]
+pub fn is_go_program(file: &File) -> bool {
+    Elf::open(file).is_some_and(|elf| go_table(&elf).is_some())
+}
+
+pub(crate) fn go_table<'e, 'f>(elf: &'e Elf<'f>) -> Option<&'e Section<'f>> {
+    elf.section(".gopclntab").or(elf.section(".data.rel.ro.gopclntab"))
+}
+
 /// `None` if the file has no such table, or one that does not fit its code.
 pub(crate) fn go_functions(elf: &Elf<'_>, symbols: &[Symbol]) -> Option<Vec<Function>> {
-    let table = elf.section(".gopclntab").or(elf.section(".data.rel.ro.gopclntab"))?.read_all()?;
+    let table = go_table(elf)?.read_all()?;
     let layout = Layout::read(&table)?;
     let functions = (0..layout.count).map(|number| layout.function(&table, number));
     let mut functions: Vec<Function> = functions.collect::<Option<_>>()?;
@@ -86,7 +98,7 @@ impl Layout {
 }
 
 /// `wal.Open` for `example.com/storage/wal.Open`. The arguments of a generic function have paths, too.
-fn without_folders(name: &str) -> &str {
+pub(crate) fn without_folders(name: &str) -> &str {
     let path = name.split(['[', '(']).next().unwrap_or(name);
     let mut slashes = path.rmatch_indices('/').map(|(position, _)| position + 1);
     let is_version =

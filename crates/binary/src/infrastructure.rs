@@ -20,7 +20,7 @@ const PREFIXES: &str = "__ _IO_ _dl_ je_ mi_";
 /// The libraries on the way from a bug to its signal.
 const C_RUNTIME: &str = "c gcc_s jemalloc ld pthread stdc tcmalloc";
 /// The names of their functions, for static programs.
-const C_RUNTIME_PREFIXES: &str = "_IO_ __GI_ __assert __chk __clone __cxa __cxx __fortify __free __libc __malloc __mem __pthread \
+const C_RUNTIME_PREFIXES: &str = "_IO_ __GI_ __assert __chk __clone __cxa __cxx __fortify __free __gthread __libc __malloc __mem __pthread \
     __restore __rust __stack_chk __str";
 const C_RUNTIME_FUNCTIONS: &str = "_int_free _int_malloc _start abort cfree clone clone3 free gsignal malloc malloc_printerr \
     pthread_kill raise start_thread";
@@ -44,6 +44,12 @@ pub fn is_language_runtime(path: &str) -> bool {
     lists(RUNTIMES, stem(name)) && matches!(stem(suffix), "" | "fpm" | "cgi")
 }
 
+/// Whether the file is the Python interpreter, as a program or a library.
+#[must_use]
+pub fn is_python(path: &str) -> bool {
+    is_language_runtime(path) && matches!(stem(file_name(path)), "python" | "libpython")
+}
+
 /// Whether a file gets neither holds nor coverage.
 #[must_use]
 pub fn is_infrastructure_file(path: &str) -> bool {
@@ -59,8 +65,7 @@ pub fn is_c_runtime_file(name: &str) -> bool {
 }
 
 /// Whether a function on the stack of a crash says something about the bug.
-#[must_use]
-pub fn is_own_function(name: &str) -> bool {
+pub(crate) fn is_own_function(name: &str) -> bool {
     // Some programs, such as WiredTiger, begin their own names with underscores.
     let is_reserved = C_RUNTIME_PREFIXES.split_whitespace().any(|prefix| name.starts_with(prefix));
     let is_in_library_namespace = name.contains("::") && is_infrastructure_function(name);

@@ -29,10 +29,11 @@ pub use cache::{BuildId, CodeCache};
 pub use code_map::{CodeMap, Site, UnreadableCode};
 pub use coverage::{Coverage, FileCoverage, log_line_kind};
 pub use cpuid::{CPUID, find_cpuid};
+pub use go_table::is_go_program;
 pub use index_set::IndexSet;
-pub use infrastructure::{is_c_runtime_file, is_infrastructure_file, is_language_runtime, is_own_function};
+pub use infrastructure::{is_c_runtime_file, is_infrastructure_file, is_language_runtime, is_python};
 pub use redirect::redirect_to_file;
-pub use source_names::{has_symbol_table, source_names};
+pub use source_names::{SourceFrame, has_symbol_table, source_frames};
 pub use unreached::UnreachedPart;
 pub use unwind::{Caller, FrameRegisters, UnwindTable};
 

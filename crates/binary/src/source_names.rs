@@ -1,33 +1,72 @@
 //! The functions of the source code that an instruction belongs to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::fmt;
 use std::fs::File;
 
 use addr2line::Context;
 use gimli::{DwarfSections, EndianSlice, LittleEndian};
+use serde::{Deserialize, Serialize};
 
 use crate::elf::Elf;
 use crate::functions::{Function, demangle, functions_at};
+use crate::go_table::{go_table, without_folders};
+use crate::infrastructure::{is_go_infrastructure, is_own_function};
 
 /// Larger debug information would take too much time and memory.
 const MAX_DEBUG_INFO_BYTES: u64 = 128 << 20;
+const MAX_DEBUG_SECTION_BYTES: u64 = 256 << 20;
+/// Templates have names of any length.
+const MAX_NAME_CHARS: usize = 120;
+
+/// A position in the source code. It prints as `wal.Save (wal.go:42)`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct SourceFrame {
+    /// Demangled, and without arguments.
+    pub function: String,
+    /// `wal.go:42`, if the file has debug information.
+    pub line: Option<String>,
+}
+
+impl fmt::Display for SourceFrame {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.line {
+            Some(line) => write!(f, "{} ({line})", self.function),
+            None => f.write_str(&self.function),
+        }
+    }
+}
 
 /// For each file offset: the functions that were inlined there, the innermost first, and then the function that contains them.
-/// Without debug information there is only the latter, and a stripped file has no names.
+/// Without debug information there is only the latter. Standard libraries are left out, and an offset without a name is missing.
 #[must_use]
-pub fn source_names(file: &File, offsets: &[u64]) -> BTreeMap<u64, Vec<String>> {
+pub fn source_frames(file: &File, offsets: &BTreeSet<u64>) -> BTreeMap<u64, Vec<SourceFrame>> {
     let Some(elf) = Elf::open(file) else { return BTreeMap::new() };
     let Some(text) = elf.section(".text") else { return BTreeMap::new() };
     let sections = debug_sections(&elf);
     let debug_info = Context::from_dwarf(sections.borrow(|bytes| EndianSlice::new(bytes, LittleEndian))).ok();
     let addresses = offsets.iter().map(|offset| text.address_of(*offset)).collect();
     let functions = functions_at(&elf, &addresses);
-    let names_at = |address| {
-        let with_inlined = debug_info.as_ref().and_then(|context| names_in_debug_info(context, address));
-        with_inlined.unwrap_or_else(|| Vec::from_iter(symbol_name(&functions, address)))
+    let is_go = go_table(&elf).is_some();
+    let frames_at = |address| {
+        let with_inlined = debug_info.as_ref().and_then(|context| frames_in_debug_info(context, address));
+        let frames = with_inlined
+            .or_else(|| Some(vec![SourceFrame { function: symbol_name(&functions, address)?, line: None }]))?;
+        Some(frames.iter().filter_map(|frame| own_frame(frame, is_go)).collect())
     };
-    offsets.iter().map(|offset| (*offset, names_at(text.address_of(*offset)))).collect()
+    offsets.iter().filter_map(|offset| Some((*offset, frames_at(text.address_of(*offset))?))).collect()
+}
+
+/// The frame as it is shown; `None` if it belongs to a standard library.
+fn own_frame(frame: &SourceFrame, is_in_go_program: bool) -> Option<SourceFrame> {
+    let printable = |text: &str| text.chars().filter(|char| !char.is_control()).take(MAX_NAME_CHARS).collect();
+    let name = frame.function.as_str();
+    // The C functions of a Go program have no package.
+    let is_go = is_in_go_program && name.contains('.');
+    let is_own = if is_go { !is_go_infrastructure(name) } else { is_own_function(name) };
+    let name = if is_go { without_folders(name) } else { name };
+    is_own.then(|| SourceFrame { function: printable(name), line: frame.line.as_deref().map(printable) })
 }
 
 /// False for a stripped file.
@@ -41,17 +80,20 @@ fn debug_sections(elf: &Elf<'_>) -> DwarfSections<Vec<u8>> {
     if size > MAX_DEBUG_INFO_BYTES {
         return DwarfSections::default();
     }
-    let Ok(sections) = DwarfSections::load(|id| Ok::<_, Infallible>(elf.bytes(id.name())));
+    let read = |name| elf.section(name)?.read_decompressed(MAX_DEBUG_SECTION_BYTES);
+    let Ok(sections) = DwarfSections::load(|id| Ok::<_, Infallible>(read(id.name()).unwrap_or_default()));
     sections
 }
 
-fn names_in_debug_info(context: &Context<EndianSlice<'_, LittleEndian>>, address: u64) -> Option<Vec<String>> {
+fn frames_in_debug_info(context: &Context<EndianSlice<'_, LittleEndian>>, address: u64) -> Option<Vec<SourceFrame>> {
     let mut frames = context.find_frames(address).skip_all_loads().ok()?;
-    let mut names = Vec::new();
+    let mut found = Vec::new();
     while let Some(frame) = frames.next().ok()? {
-        names.push(demangle(&frame.function?.raw_name().ok()?));
+        let function = demangle(&frame.function?.raw_name().ok()?);
+        let line = frame.location.and_then(|at| Some(format!("{}:{}", at.file?.rsplit('/').next()?, at.line?)));
+        found.push(SourceFrame { function, line });
     }
-    (!names.is_empty()).then_some(names)
+    (!found.is_empty()).then_some(found)
 }
 
 fn symbol_name(functions: &[Function], address: u64) -> Option<String> {

@@ -1,10 +1,8 @@
 //! Where and for how long a run in virtual time holds a thread, while the other threads of its node go on.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
-use crate::duration;
+use crate::HoldPlace;
 
 /// The kind of places at which a thread is held. Each place that runs is about as likely as any other, however often it runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -18,18 +16,18 @@ pub enum HoldSites {
     Clock,
     /// At the start of a function.
     Function,
-    /// Before or after an atomic instruction, or a call of a lock.
+    /// Before or after an atomic instruction, or a call of a lock. [`Preemption`](crate::Preemption) adds the file operations.
     Lock,
     /// At the start of a basic block.
     Block,
 }
 
-/// All that determines the holds of a node.
+/// The single hold that another fault waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct HoldOptions {
     /// Code that can't get breakpoints is held at system calls instead.
     pub sites: HoldSites,
-    /// Each hold lasts between half of this and all of it, in microseconds.
+    /// The hold lasts between half of this and all of it, in microseconds.
     pub max_us: u32,
     /// It chooses the places.
     pub seed: u32,
@@ -69,20 +67,27 @@ impl HoldSites {
     pub fn are_in_code(self) -> bool {
         matches!(self, Self::Function | Self::Lock | Self::Block)
     }
+
+    pub(crate) fn plural(self) -> &'static str {
+        match self {
+            Self::Call => "system calls",
+            Self::File => "file operations",
+            Self::Clock => "reads of the clock",
+            Self::Function => "functions",
+            Self::Lock => "locks",
+            Self::Block => "basic blocks",
+        }
+    }
 }
 
-impl fmt::Display for HoldOptions {
-    /// `up to 20 ms at locks`.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sites = match self.sites {
-            HoldSites::Call => "system calls",
-            HoldSites::File => "file operations",
-            HoldSites::Clock => "reads of the clock",
-            HoldSites::Function => "functions",
-            HoldSites::Lock => "locks",
-            HoldSites::Block => "basic blocks",
-        };
-        let one = if self.place.is_some() { "one of the " } else { "" };
-        write!(f, "up to {} at {one}{sites}", duration(u64::from(self.max_us) * 1000))
+impl HoldOptions {
+    /// Combines `place` and `function`; `None` if the hold can be anywhere.
+    #[must_use]
+    pub fn only_place(&self) -> Option<HoldPlace> {
+        match self.function {
+            Some(hash) => Some(HoldPlace::Function { name: format!("#{hash}"), index: self.place }),
+            None if self.sites.are_in_code() => self.place.map(HoldPlace::Offset),
+            None => self.place.map(HoldPlace::Call),
+        }
     }
 }

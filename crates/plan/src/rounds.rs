@@ -140,10 +140,10 @@ impl Plan {
     /// Where its faults hold threads, or wait for that.
     pub fn hold_sites(&self) -> impl Iterator<Item = HoldSites> {
         let of_faults = self.planned_faults().into_iter().filter_map(|fault| match fault {
-            Fault::Hold(hold) => Some(hold.options),
+            Fault::Hold(hold) => Some(hold.options.sites),
             _ => None,
         });
-        of_faults.chain(self.awaited_events().filter_map(Event::hold_options)).map(|options| options.sites)
+        of_faults.chain(self.awaited_events().filter_map(Event::hold_options).map(|options| options.sites))
     }
 
     /// The fault that a step starts, if its name stands for this node.

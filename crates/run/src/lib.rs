@@ -41,6 +41,6 @@ pub use clients::{new_key_suffix, system_error, with_new_keys};
 pub use environment::SandboxInjector;
 pub use loaded::{FileContent, FileNames, LoadedFiles, LookupResult};
 pub use phases::{Logs, NEVER_MS, Progress, VerdictSoFar};
-pub use rashomon_supervisor::{Branch, HeldThread};
+pub use rashomon_supervisor::{Branch, HeldThread, HoldCause};
 pub use systems::Systems;
 pub use virtual_time::Reference;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;
 
-use rashomon_core::{HoldOptions, NodeId};
+use rashomon_core::{NodeId, Preemption};
 use rashomon_supervisor::{Breakpoint, Control, HostId, HostStatus, Link, ReachedOperation};
 
 use crate::addresses::{client_addresses, subnet};
@@ -79,8 +79,8 @@ impl Sandbox {
 
 /// The faults that only exist in virtual time. They fail with [`SandboxError::RealTime`] otherwise.
 impl Node {
-    /// Begins or ends to hold one thread after the other.
-    pub fn hold(&self, options: Option<HoldOptions>) -> Result<(), SandboxError> {
+    /// Starts or ends the preemption of its threads.
+    pub fn hold(&self, options: Option<Preemption>) -> Result<(), SandboxError> {
         let VirtualHost { control, id } = self.namespace().host.ok_or(SandboxError::RealTime)?;
         control.hold(id, options).map_err(failed)
     }

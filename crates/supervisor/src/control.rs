@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use rashomon_core::{HoldOptions, Rng};
+use rashomon_core::{HoldOptions, Preemption, Rng};
 use rashomon_disk::model::{Loss, Rules};
 use rashomon_disk::{Disk, Failures, OutsideWrites};
 use serde::de::DeserializeOwned;
@@ -217,7 +217,7 @@ pub(crate) enum Request {
     NextExit(i32),
     Signal(HostId, i32),
     SetClock(HostId, WallClock),
-    Hold(HostId, Option<HoldOptions>),
+    Hold(HostId, Option<Preemption>),
     SetBreakpoint(HostId, Option<Breakpoint>),
     MountDisk(HostId, PathBuf, PathBuf),
     Disk(HostId, DiskRequest),
@@ -308,8 +308,8 @@ impl Control {
         self.request(&Request::SetClock(host, clock))
     }
 
-    /// Begins or ends to hold one thread of a host after the other. It needs [`Options::has_holds`](crate::Options::has_holds).
-    pub fn hold(self, host: HostId, options: Option<HoldOptions>) -> io::Result<()> {
+    /// Starts or ends the preemption of the threads of a host. It needs [`Options::has_holds`](crate::Options::has_holds).
+    pub fn hold(self, host: HostId, options: Option<Preemption>) -> io::Result<()> {
         self.request(&Request::Hold(host, options))
     }
 

@@ -45,7 +45,7 @@ pub use node_files::{NodeFiles, NodeMounts};
 pub use options::{Branch, Options};
 pub use origin::Origin;
 pub use rejections::Rejections;
-pub use report::{Ending, HeldThread, Report, SiteCounts, SupervisorError};
+pub use report::{BlockedThread, Ending, HeldThread, HoldCause, Report, SiteCounts, SupervisorError};
 pub use site::CodeSite;
 pub use trace::{RunHash, Trace};
 pub use wall_clock::WallClock;

@@ -6,9 +6,9 @@ use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
-use rashomon_binary::Coverage;
+use rashomon_binary::{Coverage, SourceFrame};
 use rashomon_command::OpenedFiles;
-use rashomon_core::{HoldOptions, RejectedCall, Time};
+use rashomon_core::{HoldOptions, HoldPlace, RejectedCall, Time};
 use rashomon_events::Events;
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +38,8 @@ pub struct Report {
     pub has_cpuid_faults: bool,
     /// In the order in which they began.
     pub holds: Vec<HeldThread>,
+    /// Empty without [`Options::records_events`](crate::Options::records_events).
+    pub blocked: Vec<BlockedThread>,
     /// The calls that have changed or synced files, by site: `fsync of *.wal after write`. Empty without
     /// [`Options::counted_hosts`](crate::Options::counted_hosts).
     pub file_sites: BTreeMap<String, SiteCounts>,
@@ -73,8 +75,40 @@ pub struct HeldThread {
     pub to: Time,
     /// `in wal.Save (etcd+0x5f1c20)`, or `before rename of dump.rdb`.
     pub place: String,
-    /// The options that always hold there; `None` at the clock. They have the seed of the fault that caused the hold.
-    pub again: Option<HoldOptions>,
+    /// The innermost first. It needs [`Options::records_events`](crate::Options::records_events), and a fault with few places.
+    pub stack: Vec<SourceFrame>,
+    /// How another run can hold a thread at the same place.
+    pub cause: HoldCause,
+}
+
+/// The fault that has held a thread.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum HoldCause {
+    /// A fault such as a kill has waited for the hold.
+    Awaited {
+        /// The options that always hold there, with the seed of that fault. `None` at the clock and at counted file operations.
+        again: Option<HoldOptions>,
+    },
+    /// The fault `hold`.
+    Preemption {
+        /// Identifies the fault.
+        seed: u32,
+        /// `None` at the clock.
+        place: Option<HoldPlace>,
+    },
+}
+
+/// A thread that had been waiting for a lock or a condition variable for seconds when its host was stopped.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct BlockedThread {
+    /// The name of its host.
+    pub host: String,
+    /// Its id in the run.
+    pub thread: i32,
+    /// When it started to wait.
+    pub from: Time,
+    /// The innermost first.
+    pub stack: Vec<SourceFrame>,
 }
 
 impl Report {

@@ -1,8 +1,8 @@
-//! Single threads are held at random places, while the other threads of their node go on: failpoints without source code.
+//! Threads are held at random places, while the other threads of their node go on: failpoints without source code.
 
 use std::fmt;
 
-use rashomon_core::{HoldOptions, HoldSites, NodeId, Rng, list_nodes};
+use rashomon_core::{HoldOptions, HoldSites, NodeId, Preemption, Rng, ThreadClass, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::variant::{Amount, MICROSECONDS};
@@ -13,7 +13,7 @@ use crate::{
 
 pub(super) const INFO: FaultInfo = FaultInfo {
     name: "hold",
-    description: "hold one thread after the other at a random place, for up to 500ms; only for real servers with --simulate",
+    description: "preempt threads at random places, for up to 500ms; only for real servers with --simulate",
     needs_virtual_time: true,
     confirmation: Confirmation::Counter { counted: "threads held", missing: "no thread was held" },
     explain: |parts| format!("threads of {} were held", parts.subject),
@@ -26,7 +26,7 @@ pub(super) const INFO: FaultInfo = FaultInfo {
         variant(HoldSites::File, "before a file is created, written, synced, resized, renamed or removed"),
         variant(HoldSites::Clock, "before a read of the clock"),
         variant(HoldSites::Function, "at the start of a function of the server or its libraries"),
-        variant(HoldSites::Lock, "before or after a lock or an atomic instruction"),
+        variant(HoldSites::Lock, "at a lock, an atomic instruction or a file operation"),
         variant(HoldSites::Block, "at any branch"),
     ],
     ..FaultInfo::DEFAULT
@@ -38,21 +38,44 @@ const DURATIONS_US: [u32; 5] = [20_000, 60_000, 60_000, 200_000, 500_000];
 
 /// Holds threads of these nodes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(from = "SavedHold")]
 pub struct Hold {
-    /// Each has at most one held thread at a time.
+    /// Each gets its own random holds.
     #[serde(flatten)]
     pub nodes: NodeSelector,
     /// Where and how long.
     #[serde(flatten)]
-    pub options: HoldOptions,
+    pub options: Preemption,
+}
+
+/// Older regression tests have their one place in the fields of [`HoldOptions`].
+#[derive(Deserialize)]
+struct SavedHold {
+    place: Option<u32>,
+    function: Option<u32>,
+    #[serde(flatten)]
+    nodes: NodeSelector,
+    #[serde(flatten)]
+    options: Preemption,
+}
+
+impl From<SavedHold> for Hold {
+    fn from(SavedHold { place, function, nodes, mut options }: SavedHold) -> Self {
+        let Preemption { sites, max_us, seed, .. } = options;
+        options.places.extend(HoldOptions { sites, max_us, seed, place, function }.only_place());
+        Self { nodes, options }
+    }
 }
 
 impl Hold {
-    /// With a random duration, and random places of this kind.
+    /// Light preemption with a random duration, at random places of this kind.
     pub fn random(nodes: NodeSelector, sites: HoldSites, rng: &mut Rng) -> Self {
         let max_us = rng.pick(&DURATIONS_US);
         let seed = rng.next_u64() as u32;
-        Self { nodes, options: HoldOptions { sites, max_us, seed, place: None, function: None } }
+        Self {
+            nodes,
+            options: Preemption { sites, max_us, seed, per_response: 0, threads: ThreadClass::All, places: Vec::new() },
+        }
     }
 }
 
@@ -86,7 +109,7 @@ impl FaultType for Hold {
     }
 
     fn for_nodes(&self, nodes: NodeSelector, _count: u16) -> Option<Fault> {
-        Some(Fault::Hold(Self { nodes, ..*self }))
+        Some(Fault::Hold(Self { nodes, options: self.options.clone() }))
     }
 
     fn describe(&self, targets: &Targets) -> String {
@@ -105,7 +128,9 @@ fn command(others: &ActiveFaults, new: Option<(&Hold, &Targets)>) -> FaultComman
         _ => None,
     });
     let all = others.chain(new);
-    FaultCommand::Hold(all.flat_map(|(hold, targets)| targets.nodes.iter().map(|node| (*node, hold.options))).collect())
+    FaultCommand::Hold(
+        all.flat_map(|(hold, targets)| targets.nodes.iter().map(|node| (*node, hold.options.clone()))).collect(),
+    )
 }
 
 impl fmt::Display for Hold {

@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Deref;
 
-use rashomon_core::{HoldOptions, NodeId, list_nodes};
+use rashomon_core::{NodeId, Preemption, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::{Clients, FaultInfo, FaultType, Grudge, Links};
@@ -172,7 +172,7 @@ pub enum FaultCommand {
     /// Pause exactly these clients from now on.
     PauseClients(Clients),
     /// Hold the threads of exactly these nodes from now on.
-    Hold(BTreeMap<NodeId, HoldOptions>),
+    Hold(BTreeMap<NodeId, Preemption>),
 }
 
 impl fmt::Display for FaultCommand {

@@ -7,12 +7,14 @@
 //!             └─ n1, n2, ...
 //! ```
 
+mod blocked_threads;
 mod controller;
 mod events;
 mod first_start;
 mod handover;
 mod holds;
 mod initial_data;
+mod interleaving;
 mod machine;
 mod messages;
 mod probes;
@@ -151,6 +153,12 @@ fn simulate_from(
             remove_run_files(folder);
             return simulate_from(data, children, &plan, options, folder);
         }
+        // The loop was not recognized, so it could not end the hold. Programs make no system calls while they own a spinlock.
+        Ending::Spinning { is_during_hold: true, .. } if !options.skips_holds_in_code => {
+            remove_run_files(folder);
+            let at_calls = RunOptions { skips_holds_in_code: true, has_failed_with_probes: true, ..options.clone() };
+            return simulate_from(data, children, plan, &at_calls, folder);
+        }
         _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
     observations.observed.rejected_calls = rejected;
@@ -179,8 +187,9 @@ fn simulate_from(
     let opened = with_supervised_files(OpenedFiles::of_children(), opened);
     checked.add_opened_files(&opened, Path::new(RUN_FOLDER), started_at);
     checked.verdict.remarks.extend(data.remark(plan));
+    checked.verdict.remarks.extend(blocked_threads::remark(&report.blocked, &checked.verdict));
     if !holds.is_empty() {
-        checked.verdict.remarks.extend(holds::remark(&holds, &checked.verdict));
+        checked.verdict.remarks.extend(holds::remark(&holds, &checked));
         // On a full disk, the verdict still counts.
         let _ = write_bytes(&folder.path().join(holds::HOLDS_FILE), holds::log(&holds).as_bytes());
     }

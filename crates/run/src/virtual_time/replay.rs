@@ -9,10 +9,10 @@ use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use rashomon_report::{Replay, Verdict};
+use rashomon_report::{Remark, Replay, Verdict};
 
 use super::machine::{self, Properties};
-use super::{RunOptions, Trace, VirtualRun, simulate};
+use super::{RunOptions, Trace, VirtualRun, blocked_threads, interleaving, simulate};
 use crate::plan_file::{PlanFile, PlanOfRun};
 use crate::process::ChildRuns;
 use crate::results::{RunFolder, no_links, write_bytes, write_json};
@@ -106,6 +106,11 @@ impl VirtualRun {
             return second.forget_data();
         }
         self.checked.events = checked.events;
+        // Only the second run has call stacks.
+        let has_stacks =
+            |remark: &Remark| [blocked_threads::TITLE, interleaving::TITLE].contains(&remark.title.as_str());
+        self.checked.verdict.remarks.retain(|remark| !has_stacks(remark));
+        self.checked.verdict.remarks.extend(checked.verdict.remarks.into_iter().filter(has_stacks));
         if file_error.is_some() {
             // The logs of the first run are more complete.
             return second.remove();

@@ -27,7 +27,7 @@ pub enum Cause {
     Packets,
     /// Its syncs are delayed.
     SlowDisk,
-    /// Its threads are held, one after the other.
+    /// Its threads are preempted.
     Holds,
     /// A fault waits until one of its threads is held.
     AwaitedHold,

@@ -2,6 +2,7 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod pairs;
 mod risks;
 mod shares;
 
@@ -12,7 +13,9 @@ use rashomon_nemesis::FaultKind;
 use rashomon_plan::Plan;
 use rashomon_report::GoalId;
 
+use crate::scenarios::RACES;
 use crate::{RunRecord, RunStatus};
+use pairs::{Configuration, PairCoverage};
 use risks::{Feature, Risks};
 use shares::{RunClass, TimeShares};
 
@@ -39,11 +42,16 @@ pub(crate) struct PlanFeatures {
     is_aging_optional: bool,
     /// Everything that may trigger a bug.
     triggers: BTreeSet<Feature>,
+    /// Only race runs have one. They are cheap enough to try all pairs of settings.
+    configuration: Option<Configuration>,
 }
 
 impl PlanFeatures {
     pub(crate) fn of(plan: &Plan) -> Self {
+        let settings = plan.settings.iter().map(|(name, value)| format!("{name}={value}"));
+        let is_about_races = plan.scenario.as_deref() == Some(RACES.name);
         Self {
+            configuration: is_about_races.then(|| settings.chain([plan.workload.to_string()]).collect()),
             scenario: plan.scenario.clone(),
             servers: plan.layout().servers,
             burst_requests: plan.burst.map_or(0, |burst| burst.requests),
@@ -62,6 +70,7 @@ impl PlanFeatures {
 pub(crate) struct Budget {
     shares: TimeShares,
     risks: Risks,
+    pairs: PairCoverage,
     /// By scenario: the triggers of the last seeds, whether they have run or not.
     recent_plans: BTreeMap<Option<String>, VecDeque<BTreeSet<Feature>>>,
     /// By seed.
@@ -95,14 +104,22 @@ impl Budget {
         if must_run || !is_too_large {
             self.shares.count_seed(class);
         }
-        if !must_run && (is_too_large || self.shares.is_exceeded(class) || self.avoids(seed, &plan)) {
+        let is_affordable = !is_too_large && !self.shares.is_exceeded(class);
+        if !must_run && (!is_affordable || self.avoids(seed, &plan) || self.has_few_new_pairs(&plan)) {
             self.consecutive_skips += 1;
             return false;
         }
         self.consecutive_skips = 0;
         self.shares.start_run(class);
+        if let Some(configuration) = &plan.configuration {
+            self.pairs.add_run(configuration);
+        }
         self.in_progress.insert(seed, plan);
         true
+    }
+
+    fn has_few_new_pairs(&mut self, plan: &PlanFeatures) -> bool {
+        plan.configuration.as_ref().is_some_and(|configuration| !self.pairs.is_best(configuration))
     }
 
     /// Whether the plan costs too much for the time that the search has had.

@@ -22,7 +22,14 @@ fn plan(seed: u64) -> PlanFeatures {
     let fault = if has_power(seed) { FaultKind::Power } else { FaultKind::Kill };
     let mut triggers = BTreeSet::from([Feature::Fault(fault)]);
     triggers.extend(has_setting(seed).then(|| Feature::Setting("fsync=no".into())));
-    PlanFeatures { scenario: Some(scenario.into()), servers: 3, burst_requests: 0, is_aging_optional: false, triggers }
+    PlanFeatures {
+        scenario: Some(scenario.into()),
+        servers: 3,
+        burst_requests: 0,
+        is_aging_optional: false,
+        triggers,
+        configuration: None,
+    }
 }
 
 /// Returns the seeds that have run. `result` returns the status and the seconds of a seed.

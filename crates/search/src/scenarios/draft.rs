@@ -25,6 +25,8 @@ const AT_SYNC_PERCENT: u32 = 35;
 const CRASHES: [&str; 8] = ["kill", "kill", "kill", "power", TEAR, TEAR, LOSS_OF_UNSYNCED, "stop"];
 pub(crate) const TEAR: &str = "power:torn";
 pub(super) const LOSS_OF_UNSYNCED: &str = "power:unsynced";
+/// A few holds at a time, which hardly delay a round.
+pub(super) const LIGHT_PREEMPTION: [&str; 2] = ["hold:lock=20ms", "hold:file=20ms"];
 /// None of them damages what was synced.
 pub(super) const DISK_ERRORS: [&str; 4] = ["disk:full", "disk:io-error", "disk:sync-error", "disk:sync-error-once"];
 /// The share of the runs with large values that have this crash in any case.

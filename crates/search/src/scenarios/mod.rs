@@ -9,16 +9,17 @@ mod aimed_crashes;
 mod crashes;
 pub(crate) mod draft;
 mod long_outage;
+mod races;
 mod redelivery;
 mod relay;
 pub(crate) mod timing;
 
-use rashomon_nemesis::FaultKind;
 use rashomon_plan::{Environment, PlanError};
 
 pub(crate) use aimed_crashes::AIMED_CRASHES;
 pub(crate) use crashes::maybe_add_early_crash;
 pub use draft::Draft;
+pub(crate) use races::RACES;
 pub use rashomon_nemesis::Event;
 pub use rashomon_nemesis::rounds::{Delay, FaultName, Gate, NodeChoice, NodeName, Request, Round};
 use timing::Timing;
@@ -49,18 +50,6 @@ pub(crate) const TIMED: Scenario = Scenario::new(
     |_| {},
 )
 .with_timing(Timing { has_independent_faults: true, held_crash_percent: 50, ..Timing::DEFAULT });
-
-const RACES: Scenario = Scenario::new(
-    "races",
-    "many requests in a short time, while threads are held",
-    |draft| match draft.servers {
-        _ if !draft.allows(FaultKind::Hold) => 0,
-        1 => 32,
-        _ => 4,
-    },
-    |_| {},
-)
-.with_timing(Timing::RACES);
 
 /// 2^64 divided by the golden ratio. Its multiples are spread more evenly than random numbers.
 const GOLDEN_STEP: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -4,7 +4,7 @@
 pub(crate) struct Timing {
     /// Whether the faults are random ones that follow the user's options, instead of those of the scenario.
     pub(crate) has_independent_faults: bool,
-    /// Whether the run is short and busy, and holds threads from start to end. It has no outages.
+    /// Whether the run is short and busy, and preempts threads from start to end. It gets no further outages.
     pub(crate) is_about_races: bool,
     /// Whether the run takes the whole default time of the system.
     pub(crate) needs_full_time: bool,
@@ -27,5 +27,6 @@ impl Timing {
         bursts_at_first_fault: false,
         held_crash_percent: 0,
     };
-    pub(super) const RACES: Self = Self { is_about_races: true, burst_percent: 25, ..Self::DEFAULT };
+    pub(super) const RACES: Self =
+        Self { is_about_races: true, burst_percent: 0, held_crash_percent: 50, ..Self::DEFAULT };
 }

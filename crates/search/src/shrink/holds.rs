@@ -1,42 +1,129 @@
-//! Finds the one place at which a thread must be held.
+//! Finds the few places at which threads must be held.
 //!
-//! Random holds move with each change of the plan, so most smaller plans would miss the race. Holds at one place don't.
+//! Random holds move with each change of the plan, so most smaller plans would miss the race. With fewer places, each one gets more
+//! holds, and the race becomes more likely with every step.
 
 use std::cmp::Reverse;
 
-use rashomon_core::{HoldOptions, NodeId, Time};
+use rashomon_core::{HoldOptions, HoldPlace, Time};
 use rashomon_nemesis::faults::hold::Hold;
-use rashomon_nemesis::{Event, Fault, FaultKind, NodeSelector, ScheduledFault};
+use rashomon_nemesis::{Event, Fault, FaultKind, ScheduledFault};
 use rashomon_plan::Plan;
-use rashomon_run::HeldThread;
+use rashomon_run::{HeldThread, HoldCause};
 
+use super::leave_out;
 use super::search::Search;
-use crate::variation::witness_times;
+use super::witness::latest_witness;
 
-const MAX_PLACES: usize = 8;
+/// So many of the places nearest to the violation are tried, for each period.
+const PLACE_COUNTS: [usize; 3] = [8, 40, 400];
+const MAX_PERIODS: usize = 4;
+/// The factor on the number of seeds. A race may not show in each run, even with the right places.
+const EFFORT: u64 = 2;
 
-/// Replaces all faults `hold` by one that always holds at the same place. The holds nearest to the witness are tried first.
-pub(super) fn one_place(plan: &mut Plan, search: &mut Search<'_>) {
-    let is_random = |entry: &ScheduledFault| matches!(&entry.fault, Fault::Hold(hold) if hold.options.place.is_none());
-    let Some(run) = search.checked_run().filter(|_| plan.schedule.entries.iter().any(is_random)) else { return };
-    let times = witness_times(&run.verdict, &search.signature);
-    let distance = |hold: &HeldThread| {
-        let later = times.iter().filter(|time| **time >= hold.from);
-        later.map(|time| time.0.saturating_sub(hold.to.0)).min().unwrap_or(Time::MAX.0)
-    };
-    let mut holds = Vec::from_iter(&run.holds);
-    holds.sort_by_key(|hold| (distance(hold), Reverse(hold.from)));
+/// Replaces all faults `hold` by a single one with as few places as possible.
+pub(super) fn fewer_places(plan: &mut Plan, search: &mut Search<'_>) {
+    if holds_of(plan).next().is_none() {
+        return;
+    }
+    let is_random = holds_of(plan).any(|hold| hold.options.places.is_empty());
+    let original = plan.clone();
+    search.effort *= EFFORT;
+    let needs_no_holds = is_random && search.replace(plan, without_holds(plan));
+    if !needs_no_holds && (!is_random || limit_to_nearest_places(plan, search)) {
+        leave_out_places(plan, search);
+    }
+    search.effort /= EFFORT;
+    if *plan != original {
+        search.use_latest_anomalies();
+    }
+}
 
-    let awaited = Vec::from_iter(plan.schedule.entries.iter().filter_map(awaited_hold));
-    holds.retain(|hold| !awaited.iter().any(|options| is_caused_by(hold, options)));
-    let mut places = Vec::new();
-    for place in holds.into_iter().filter_map(|hold| hold.host.parse::<NodeId>().ok().zip(hold.again)) {
-        if places.len() < MAX_PLACES && !places.contains(&place) {
-            places.push(place);
+/// Returns whether the plan still fails with the places of one period.
+fn limit_to_nearest_places(plan: &mut Plan, search: &mut Search<'_>) -> bool {
+    let periods = periods_with_places(plan, search);
+    let mut smaller = Vec::new();
+    for count in PLACE_COUNTS {
+        for mut hold in periods.iter().take(MAX_PERIODS).cloned() {
+            hold.options.places.truncate(count);
+            let mut candidate = without_holds(plan);
+            candidate.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, Fault::Hold(hold)));
+            if !smaller.contains(&candidate) {
+                smaller.push(candidate);
+            }
         }
     }
-    let smaller = Vec::from_iter(places.into_iter().map(|(node, options)| with_only(plan, node, options)));
-    search.replace_by_first(plan, &smaller);
+    search.replace_by_first(plan, &smaller)
+}
+
+/// Each fault with the places at which it has held threads. The faults and the places nearest to the violation come first.
+fn periods_with_places(plan: &Plan, search: &Search<'_>) -> Vec<Hold> {
+    let mut periods: Vec<Hold> = Vec::new();
+    for held in nearest_holds(search) {
+        let HoldCause::Preemption { seed, place: Some(place) } = &held.cause else { continue };
+        if periods.iter().all(|hold| hold.options.seed != *seed) {
+            periods.extend(holds_of(plan).find(|hold| hold.options.seed == *seed).cloned());
+        }
+        if let Some(hold) = periods.iter_mut().find(|hold| hold.options.seed == *seed)
+            && !hold.options.places.contains(place)
+        {
+            hold.options.places.push(place.clone());
+        }
+    }
+    periods
+}
+
+/// The holds of the latest run, by their distance to the next operation of the witness. Without a witness, the last ones come first,
+/// because none follows a crash or a deadlock.
+fn nearest_holds<'a>(search: &'a Search<'_>) -> Vec<&'a HeldThread> {
+    let witness = latest_witness(search);
+    let distance_ns = |hold: &HeldThread| {
+        let later = witness.iter().filter(|operation| operation.completed.unwrap_or(Time::MAX) >= hold.from);
+        later.map(|operation| operation.invoked.0.saturating_sub(hold.to.0)).min().unwrap_or(u64::MAX)
+    };
+    let mut holds = Vec::from_iter(search.checked_run().into_iter().flat_map(|run| &run.holds));
+    holds.sort_by_cached_key(|hold| {
+        let distance = distance_ns(hold);
+        let duration_us = if distance == 0 { hold.to.micros_since(hold.from) } else { 0 };
+        (distance, Reverse(duration_us), Reverse(hold.from))
+    });
+    holds
+}
+
+fn leave_out_places(plan: &mut Plan, search: &mut Search<'_>) {
+    let [hold] = Vec::from_iter(holds_of(plan))[..] else { return };
+    // Delta debugging first removes the start of the list.
+    let places = Vec::from_iter(hold.options.places.iter().rev().cloned());
+    if places.len() > 1 {
+        leave_out::part(plan, search, places, with_places);
+    }
+}
+
+fn with_places(plan: &Plan, places: Vec<HoldPlace>) -> Plan {
+    // An empty list would stand for all places.
+    if places.is_empty() {
+        return without_holds(plan);
+    }
+    let mut plan = plan.clone();
+    for entry in &mut plan.schedule.entries {
+        if let Fault::Hold(hold) = &mut entry.fault {
+            hold.options.places.clone_from(&places);
+        }
+    }
+    plan
+}
+
+fn holds_of(plan: &Plan) -> impl Iterator<Item = &Hold> {
+    plan.schedule
+        .entries
+        .iter()
+        .filter_map(|entry| if let Fault::Hold(hold) = &entry.fault { Some(hold) } else { None })
+}
+
+fn without_holds(plan: &Plan) -> Plan {
+    let mut plan = plan.clone();
+    plan.schedule.entries.retain(|entry| entry.fault.kind() != FaultKind::Hold);
+    plan
 }
 
 /// Lets each fault that waits for a random hold wait for the place that it has hit in the latest run.
@@ -45,7 +132,7 @@ pub(super) fn awaited_places(plan: &mut Plan, search: &mut Search<'_>) {
     let mut pinned = plan.clone();
     for trigger in pinned.schedule.entries.iter_mut().filter_map(|entry| entry.when.as_mut()) {
         let Some(options) = trigger.event.hold_options().filter(|options| options.place.is_none()) else { continue };
-        if let Some(again) = run.holds.iter().find(|hold| is_caused_by(hold, &options)).and_then(|hold| hold.again) {
+        if let Some(again) = run.holds.iter().filter_map(awaited_again).find(|again| again.seed == options.seed) {
             trigger.event = Event::of_hold(again);
         }
     }
@@ -54,18 +141,6 @@ pub(super) fn awaited_places(plan: &mut Plan, search: &mut Search<'_>) {
     }
 }
 
-fn awaited_hold(entry: &ScheduledFault) -> Option<HoldOptions> {
-    entry.when.as_ref()?.event.hold_options()
-}
-
-fn is_caused_by(hold: &HeldThread, options: &HoldOptions) -> bool {
-    hold.again.is_some_and(|again| again.seed == options.seed)
-}
-
-fn with_only(plan: &Plan, node: NodeId, options: HoldOptions) -> Plan {
-    let mut plan = plan.clone();
-    let hold = Fault::Hold(Hold { nodes: NodeSelector::from(node), options });
-    plan.schedule.entries.retain(|entry| entry.fault.kind() != FaultKind::Hold);
-    plan.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, hold));
-    plan
+fn awaited_again(hold: &HeldThread) -> Option<HoldOptions> {
+    if let HoldCause::Awaited { again } = hold.cause { again } else { None }
 }

@@ -132,6 +132,12 @@ impl<'a> Search<'a> {
         self.replace_by_first(plan, &[smaller])
     }
 
+    /// The numbers of the operations in the original violations don't fit another run.
+    pub(super) fn use_latest_anomalies(&mut self) {
+        let latest = self.checked_run().and_then(|run| anomaly(&run.verdict, &self.signature));
+        self.original_anomalies = Vec::from_iter(latest.cloned());
+    }
+
     /// The run of the smallest plan so far, if runs repeat exactly.
     pub(super) fn checked_run(&self) -> Option<&CheckedRun> {
         match &self.test {

@@ -18,11 +18,12 @@ const ALL: &[Method] = &[Method::Exhaustive, Method::Guided, Method::Statistical
 
 /// The steps of a round, each with the methods that use it. A step does nothing if the plan lacks the part that it shrinks.
 const STEPS: &[(&[Method], Step)] = &[
+    // It needs the full load, with which a race repeats.
+    (GUIDED, holds::fewer_places),
     (GUIDED, witness::only_a_trail),
     (GUIDED, simplify::aged_data),
     (GUIDED, leave_out::all_faults),
     (GUIDED, leave_out::unstarted_faults),
-    (GUIDED, holds::one_place),
     (GUIDED, holds::awaited_places),
     // A shorter run makes all later steps cheaper.
     (GUIDED, witness::earlier_end),

@@ -77,7 +77,7 @@ fn first_event_ms(plan: &Plan) -> u64 {
 /// Tries scripts with the witness alone, with the operations just before it, with all operations on its keys, and with all operations.
 pub(super) fn fewer_operations(plan: &mut Plan, search: &mut Search<'_>) {
     let Some(run) = scriptable_run(search) else { return };
-    let witness = latest_anomaly(search).map(|anomaly| witness_of(run, anomaly)).unwrap_or_default();
+    let witness = latest_witness(search);
     let is_proof = |operation: &Operation| is_among(operation, &witness);
     let keys: BTreeSet<&Key> = witness.iter().flat_map(|operation| operation.call.keys()).collect();
     let has_key = |operation: &Operation| operation.call.keys().iter().any(|key| keys.contains(key));
@@ -93,6 +93,11 @@ pub(super) fn fewer_operations(plan: &mut Plan, search: &mut Search<'_>) {
     let mut smaller = Vec::from_iter(scripts.filter(is_smaller));
     smaller.dedup();
     search.replace_by_first(plan, &smaller);
+}
+
+pub(super) fn latest_witness<'a>(search: &'a Search<'_>) -> Vec<&'a Operation> {
+    let latest = search.recorded_run().zip(latest_anomaly(search));
+    latest.map(|(run, anomaly)| witness_of(run, anomaly)).unwrap_or_default()
 }
 
 /// The operations that prove a violation, and the one that has written its value.

@@ -44,6 +44,7 @@ impl Supervisor {
     }
 
     pub(super) fn finish(mut self, ending: Ending) -> Report {
+        let mut blocked = self.name_stacks();
         let since_origin = |time: Time| Time(time.0.saturating_sub(self.trace.origin.0));
         let ended_at = since_origin(self.clock.now());
         let events = self.network.recorder.finish(since_origin);
@@ -51,6 +52,9 @@ impl Supervisor {
         for hold in &mut self.held_threads {
             hold.from = since_origin(hold.from);
             hold.to = since_origin(hold.to);
+        }
+        for thread in &mut blocked {
+            thread.from = since_origin(thread.from);
         }
         if !matches!(ending, Ending::Stopped { .. }) {
             let processes: Vec<Pid> = self.processes.keys().copied().collect();
@@ -68,6 +72,7 @@ impl Supervisor {
             events,
             has_cpuid_faults: self.has_cpuid_faults,
             holds: self.held_threads,
+            blocked,
             file_sites: self.file_operations.sites,
             coverage: self.options.coverage.map(|_| self.programs.coverage()).unwrap_or_default(),
             has_probes: self.programs.has_probes,

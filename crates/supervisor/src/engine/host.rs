@@ -122,6 +122,7 @@ impl Host {
         self.sent_at.rotate_left(1);
         self.sent_at[BURST_MESSAGES - 1] = now;
         if receiver == HostId::FIRST {
+            self.holds.note_response();
             self.reach(Breakpoint::AfterResponse, now);
         } else if now < after(self.sent_at[0], BURST_DURATION) {
             self.reach(Breakpoint::AfterBurst, now);

@@ -26,6 +26,7 @@ mod seccomp;
 mod spin;
 mod spurious_wakeups;
 mod stops;
+mod thread_stacks;
 mod threads;
 mod watchdog;
 
@@ -56,6 +57,7 @@ use file_operations::FileOperations;
 use host::Host;
 use network::Network;
 use random::Random;
+use thread_stacks::ThreadStacks;
 use threads::{Process, Thread};
 use watchdog::Watchdog;
 
@@ -98,6 +100,7 @@ struct Supervisor {
     programs: Programs,
     /// See [`Report::holds`].
     held_threads: Vec<HeldThread>,
+    stacks: ThreadStacks,
     file_operations: FileOperations,
     /// See [`Report::opened`].
     opened: OpenedFiles,
@@ -176,6 +179,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         traps_by_file: TrapsByFile::new(),
         programs: Programs::default(),
         held_threads: Vec::new(),
+        stacks: ThreadStacks::default(),
         file_operations: FileOperations::default(),
         opened: OpenedFiles::default(),
         rejected: Rejections::default(),

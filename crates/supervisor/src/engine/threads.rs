@@ -73,6 +73,8 @@ pub(super) struct Thread {
     pub(super) reads_left: Option<u64>,
     /// The probe at which it was held, until it goes on.
     pub(super) held_at: Option<u64>,
+    /// Decides its [`ThreadClass`](rashomon_core::ThreadClass).
+    pub(super) has_read_socket: bool,
     /// They identify the place of its next call, for holds.
     pub(super) last_call: RunHash,
     pub(super) last_file_operation: RunHash,
@@ -121,6 +123,7 @@ impl Thread {
             spin: SpinState::default(),
             reads_left: None,
             held_at: None,
+            has_read_socket: false,
             last_call: RunHash::default(),
             last_file_operation: RunHash::default(),
             may_have_signals: false,

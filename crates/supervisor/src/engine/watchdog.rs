@@ -92,7 +92,7 @@ impl Supervisor {
         let limit = self.options.spin_limit;
         let thread = self.describe(id);
         if TICK * ticks.saturating_sub(progress.first_ticks) >= limit {
-            let is_during_hold = self.threads.get(&id).is_some_and(|thread| self.host(thread.host).holds.is_holding());
+            let is_during_hold = self.is_during_hold(id);
             return Some(Ending::Spinning { thread, is_during_hold, seconds: limit.as_secs() });
         }
         if let Some(ending) = self.overload() {

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use crate::clients::ClientPauses;
-use rashomon_core::{HoldOptions, NodeId, Rng, counted, list_nodes};
+use rashomon_core::{NodeId, Preemption, Rng, counted, list_nodes};
 use rashomon_nemesis::faults::packet::LinkDisturbance;
 use rashomon_nemesis::{
     DiskBehavior, Fault, FaultCommand, FaultInjector, FaultKind, InjectError, Links, NoEffect, Targets,
@@ -258,8 +258,8 @@ impl Faults {
         Ok(format!("{} {} running again", list_nodes(nodes), are(nodes)))
     }
 
-    fn hold(&self, nodes: &BTreeMap<NodeId, HoldOptions>) -> Result<(), SandboxError> {
-        self.sandbox.nodes().try_for_each(|node| self.sandbox.node(node)?.hold(nodes.get(&node).copied()))
+    fn hold(&self, nodes: &BTreeMap<NodeId, Preemption>) -> Result<(), SandboxError> {
+        self.sandbox.nodes().try_for_each(|node| self.sandbox.node(node)?.hold(nodes.get(&node).cloned()))
     }
 
     /// Returns the number of processes whose clock has changed.

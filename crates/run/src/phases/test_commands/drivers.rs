@@ -156,7 +156,8 @@ impl Tests<'_> {
         let mut max_duration = None;
         for entry in entries.iter().filter(|entry| Duration::from_millis(entry.at_ms) <= elapsed) {
             let Fault::Hold(hold) = &entry.fault else { return PastFaults::Other };
-            max_duration = max_duration.max(Some(Duration::from_micros(hold.options.max_us.into())));
+            let holds = 1 + u32::from(hold.options.per_response);
+            max_duration = max_duration.max(Some(Duration::from_micros(hold.options.max_us.into()) * holds));
         }
         max_duration.map_or(PastFaults::None, |max_duration| PastFaults::OnlyHolds { max_duration })
     }

@@ -15,6 +15,8 @@ const FIRST_WORKLOAD_PERCENT: u32 = 35;
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
 /// The same for rounds. They mostly test elections, and those are in the default configuration, too.
 const CHANGED_PERCENTS_WITH_ROUNDS: [u32; 4] = [0, 0, 30, 60];
+/// The same for races. Each value is then about equally likely, so that few runs cover all pairs of values.
+const CHANGED_PERCENTS_FOR_RACES: [u32; 1] = [60];
 /// The same for a scenario that is about files.
 const CHANGED_PERCENTS_FOR_FILES: [u32; 4] = [30, 60, 60, 90];
 /// The share of those runs that have values of several pages. A disk only tears a write that is longer than a sector or a page.
@@ -59,6 +61,7 @@ pub(super) fn with_safe_settings(
     let percents: &[u32] = match scenario.timing {
         _ if scenario.is_about_files => &CHANGED_PERCENTS_FOR_FILES,
         None => &CHANGED_PERCENTS_WITH_ROUNDS,
+        Some(timing) if timing.is_about_races => &CHANGED_PERCENTS_FOR_RACES,
         Some(_) => &CHANGED_PERCENTS,
     };
     let percent = stream(seed, "settings").pick(percents);

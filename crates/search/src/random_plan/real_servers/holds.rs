@@ -1,20 +1,24 @@
 //! Holds in random plans. Without them, no other thread and no crash comes between two steps that have no system call between them.
 
-use rashomon_core::{HoldSites, KernelBehavior, KernelBehaviors, NodeId, Rng};
+use rashomon_core::{HoldSites, KernelBehavior, KernelBehaviors, NodeId, Rng, ThreadClass};
 use rashomon_nemesis::faults::hold::Hold;
 use rashomon_nemesis::{Event, Fault, FaultKind, NodeGroup, NodeSelector, ScheduledFault, Trigger};
 use rashomon_plan::{ClientSource, Plan};
 
+use super::stream;
 use crate::scenarios::timing::Timing;
 
-/// The share of the runs with other faults that have holds on all nodes from start to end. One hold rarely hits the place of a race.
+/// The share of the runs with other faults that have light preemption on all nodes, from start to end.
 const THROUGHOUT_PERCENT: u32 = 20;
-/// Such a run has so many periods, each with its own kind of places and its own duration.
+/// Such a run has so many periods, each with its own places, threads and durations.
 const PERIODS: u64 = 4;
-/// A race needs only a few other requests, and short holds try more places.
-const REQUESTS_PER_SHORT_HOLD: [u32; 4] = [2, 3, 6, 12];
-/// Shorter than most holds, so that a client gives up while the server is in the middle of its request.
-const READ_TIMEOUTS_MS: [Option<u64>; 3] = [None, Some(2), Some(5)];
+/// The holds per response in a race run, and the longest one in microseconds. Many holds must be short, or few requests would finish.
+const DENSITIES: [(u8, u32); 6] = [(1, 50_000), (2, 26_000), (2, 26_000), (4, 13_000), (8, 13_000), (12, 4_000)];
+const THREAD_CLASSES: [ThreadClass; 3] = [ThreadClass::All, ThreadClass::Request, ThreadClass::Background];
+/// The share of the runs with holds, but without crashes, that get several cores in any case. With those, some programs spin instead of waiting.
+const MANY_CORES_PERCENT: u32 = 70;
+/// Shorter than many holds, so that a client gives up while the server is in the middle of its request.
+const READ_TIMEOUTS_MS: [Option<u64>; 6] = [None, None, None, None, Some(2), Some(5)];
 /// A node may be idle or down, and a crash must still happen.
 const MAX_WAIT_MS: u64 = 1500;
 
@@ -30,7 +34,7 @@ const SITES_AT_CRASHES_OF_ONE_NODE: &[HoldSites] = {
 };
 const SITES_THROUGHOUT: &[HoldSites] = {
     use HoldSites::{Block, Call, Clock, Function, Lock};
-    &[Lock, Lock, Lock, Block, Block, Call, Call, Function, Clock]
+    &[Lock, Lock, Lock, Lock, Lock, Lock, Block, Block, Call, Call, Call, Call, Function, Clock]
 };
 
 /// May let the kills and power losses wait for a hold.
@@ -49,25 +53,25 @@ pub(super) fn add_holds_at_crashes(plan: &mut Plan, timing: Timing, rng: &mut Rn
     }
 }
 
-/// May hold one thread after the other, from the start to the end.
+/// May preempt threads from the start to the end.
 pub(super) fn add_holds_throughout(plan: &mut Plan, timing: Timing, rng: &mut Rng) {
     if timing.is_about_races || rng.chance(THROUGHOUT_PERCENT) {
-        hold_throughout(plan, timing.is_about_races && plan.rate > 0, rng);
+        hold_throughout(plan, timing.is_about_races && !plan.runs_test_commands(), rng);
         // A client of locks would lose its session, and a client program has one timeout for all calls.
         let has_programs = matches!(plan.system.info().client_source, ClientSource::Namespace);
         plan.read_timeout_ms = rng.pick(&READ_TIMEOUTS_MS).filter(|_| !plan.workload.has_leases() && !has_programs);
     }
 }
 
-fn hold_throughout(plan: &mut Plan, is_short: bool, rng: &mut Rng) {
+fn hold_throughout(plan: &mut Plan, is_dense: bool, rng: &mut Rng) {
     let nodes = NodeSelector { group: NodeGroup::All, nodes: NodeId::all(plan.layout().servers).collect() };
     let period_ms = plan.time_limit_ms / PERIODS;
     plan.schedule.entries.retain(|entry| entry.fault.kind() != FaultKind::Hold);
     for period in 0..PERIODS {
         let mut hold = Hold::random(nodes.clone(), rng.pick(SITES_THROUGHOUT), rng);
-        if is_short {
-            let requests = rng.pick(&REQUESTS_PER_SHORT_HOLD);
-            hold.options.max_us = hold.options.max_us.min(requests * 1_000_000 / plan.rate);
+        if is_dense {
+            (hold.options.per_response, hold.options.max_us) = rng.pick(&DENSITIES);
+            hold.options.threads = rng.pick(&THREAD_CLASSES);
         }
         plan.schedule.entries.push(ScheduledFault::new(period * period_ms, period_ms, Fault::Hold(hold)));
     }
@@ -77,7 +81,9 @@ fn hold_throughout(plan: &mut Plan, is_short: bool, rng: &mut Rng) {
 
 /// On one core, runtimes such as Go and tokio run all tasks in one thread, and a hold would stop all of them.
 pub(super) fn with_cores(mut kernel: KernelBehaviors, plan: &Plan) -> KernelBehaviors {
-    if plan.hold_sites().any(|sites| sites != HoldSites::File) {
+    let has_crashes = plan.nemesis.iter().any(|kind| matches!(kind, FaultKind::Kill | FaultKind::Power));
+    let is_chosen = has_crashes || stream(plan.seed, "cores").chance(MANY_CORES_PERCENT);
+    if is_chosen && plan.hold_sites().any(|sites| sites != HoldSites::File) {
         kernel.0.insert(KernelBehavior::ManyCores);
     }
     kernel

@@ -7,7 +7,7 @@ use rashomon_workloads::{Interface, WorkloadRef};
 use super::stream;
 use crate::scenarios::timing::Timing;
 
-/// The share of the runs for races or with transactions that have many clients or short-lived keys, as bursts do.
+/// The share of the runs with transactions that have many clients or short-lived keys, as bursts do.
 const CONTENTION_PERCENT: u32 = 50;
 const BURST_REQUESTS: [u64; 6] = [1_000, 1_000, 1_000, 3_000, 3_000, 10_000];
 /// A user who asks for shorter runs wants them to be cheap.
@@ -19,12 +19,20 @@ const BURST_CALLS_PER_FINAL_READ: u32 = 12;
 /// A crowd has this many times the default number of clients.
 const CROWD_FACTOR: u16 = 3;
 const MAX_CROWD: u16 = 24;
+/// Clients pile up behind a held lock, and then none is left to read. But with few clients, background work gets between the requests.
+const CLIENTS_OF_RACES: [u16; 5] = [4, 4, 6, 12, 24];
+const KEYS_OF_RACES: [u16; 5] = [1, 1, 2, 2, 4];
+/// Clients that race to create a key run other code than those that update one.
+const CALLS_PER_KEY_OF_RACES: [u32; 4] = [6, 12, 20, 40];
+const LOCKSTEP_PERCENT_OF_RACES: u32 = 75;
 
 /// How hard the clients of a run work.
 #[derive(Default)]
 pub(super) struct Load {
     burst_requests: Option<u64>,
-    has_crowd: bool,
+    /// If set, they replace the random choices of other runs.
+    clients: Option<u16>,
+    max_keys: Option<u16>,
     lockstep: bool,
     max_calls_per_key: Option<u32>,
 }
@@ -42,8 +50,10 @@ impl Load {
         // Clients of locks mostly wait, and models of the user are too slow for long histories.
         let is_slow = workload.has_leases() || workload.runs_programs();
         let has_burst = rng.chance(timing.burst_percent);
-        let is_about_conflicts = timing.is_about_races || workload.has_transactions();
-        let has_contention = has_burst || (is_about_conflicts && rng.chance(CONTENTION_PERCENT));
+        let has_contention = has_burst || (workload.has_transactions() && rng.chance(CONTENTION_PERCENT));
+        if timing.is_about_races && !is_slow {
+            return Self::of_races(options, workload, rng);
+        }
         if is_short || is_fixed || is_slow {
             return Self::default();
         }
@@ -52,20 +62,30 @@ impl Load {
             return Self { max_calls_per_key: rng.pick(&[None, Some(60), Some(60)]), ..Self::default() };
         }
         let max_requests = MAX_BURST_BYTES / max_value_bytes(&options.settings, workload).max(1);
-        let needs = workload.requirements();
         Self {
             burst_requests: has_burst.then(|| rng.pick(&BURST_REQUESTS).min(max_requests)),
-            // Other checks search through the orders of concurrent calls.
-            has_crowd: matches!(needs.interface, Interface::KeyValue | Interface::Transactions) && !needs.ranges,
+            clients: allows_crowd(workload).then(|| sizes.clients.saturating_mul(CROWD_FACTOR).min(MAX_CROWD)),
+            max_keys: None,
             lockstep: workload.has_transactions() || rng.chance(50),
-            // Clients that race to create a key run other code than those that update one.
             max_calls_per_key: rng.pick(&[None, Some(12), Some(25), Some(40)]),
         }
     }
 
+    fn of_races(options: &TestOptions, workload: WorkloadRef, rng: &mut Rng) -> Self {
+        let min_keys = if workload.has_transactions() { 2 } else { 1 };
+        let nodes = options.nodes.unwrap_or(1);
+        Self {
+            burst_requests: None,
+            clients: allows_crowd(workload).then(|| rng.pick(&CLIENTS_OF_RACES).max(2 * nodes)),
+            max_keys: Some(rng.pick(&KEYS_OF_RACES).max(min_keys)),
+            lockstep: rng.chance(LOCKSTEP_PERCENT_OF_RACES),
+            max_calls_per_key: Some(rng.pick(&CALLS_PER_KEY_OF_RACES)),
+        }
+    }
+
     pub(super) fn random_clients(&self, sizes: &Sizes, nodes: u16, rng: &mut Rng) -> u16 {
-        if self.has_crowd {
-            return sizes.clients.saturating_mul(CROWD_FACTOR).min(MAX_CROWD);
+        if let Some(clients) = self.clients {
+            return clients;
         }
         let min_clients = nodes.max(2).min(sizes.clients);
         rng.between(min_clients.into(), sizes.clients.into()) as u16
@@ -74,7 +94,7 @@ impl Load {
     /// Adds the keys and the burst to a plan that has its schedule.
     pub(super) fn apply(&self, plan: &mut Plan, timing: Timing) {
         // With few keys, clients conflict more often.
-        plan.max_keys = stream(plan.seed, "keys").pick(&[None, None, Some(1), Some(2)]);
+        plan.max_keys = self.max_keys.or(stream(plan.seed, "keys").pick(&[None, None, Some(1), Some(2)]));
         plan.lockstep = self.lockstep;
         plan.max_calls_per_key = self.max_calls_per_key;
         if self.burst_requests.is_some() {
@@ -87,4 +107,10 @@ impl Load {
         };
         plan.burst = self.burst_requests.map(|requests| Burst { at_ms, requests });
     }
+}
+
+/// Other checks search through the orders of concurrent calls.
+fn allows_crowd(workload: WorkloadRef) -> bool {
+    let needs = workload.requirements();
+    matches!(needs.interface, Interface::KeyValue | Interface::Transactions) && !needs.ranges
 }

@@ -15,10 +15,13 @@ use crate::scenarios::timing::Timing;
 const RATE: u32 = 50;
 /// Elections and recoveries need few requests.
 const LOW_RATE: u32 = 20;
-/// Other requests must arrive while a thread is held.
-const RATE_OF_RACES: u32 = 300;
+/// Other requests must arrive while a thread is held. But some background work needs idle time between them.
+const RATES_OF_RACES: [u32; 4] = [70, 130, 300, 600];
+const MIN_TIME_OF_RACES_MS: u64 = 1_500;
+const REQUESTS_OF_RACES: [u64; 3] = [400, 600, 1_000];
+/// A system with a low rate gets fewer requests, because its heartbeats and timers cost CPU time.
+const MAX_TIME_OF_RACES_MS: u64 = 8_000;
 /// Durations, in percent of the default of the system.
-const SHORT_TIME: u64 = 15;
 const TIMES_OF_ONE_NODE: [u64; 4] = [20, 35, 35, 70];
 const TIMES_OF_CLUSTERS: [u64; 3] = [60, 60, 100];
 const MIN_TIME_MS: u64 = 4_000;
@@ -62,9 +65,12 @@ fn other_nodes(options: &TestOptions, default: u16) -> Vec<u16> {
     safe
 }
 
-pub(super) fn random_time_limit_ms(sizes: &Sizes, nodes: u16, timing: Timing, rng: &mut Rng) -> u64 {
+pub(super) fn random_time_limit_ms(sizes: &Sizes, nodes: u16, rate: u32, timing: Timing, rng: &mut Rng) -> u64 {
+    if timing.is_about_races {
+        let time_ms = (rng.pick(&REQUESTS_OF_RACES) * 1000).checked_div(rate.into()).unwrap_or(0);
+        return time_ms.clamp(MIN_TIME_OF_RACES_MS, MAX_TIME_OF_RACES_MS).min(sizes.time_limit_ms);
+    }
     let (percent, min_ms) = match nodes {
-        _ if timing.is_about_races => (SHORT_TIME, MIN_TIME_MS),
         _ if timing.needs_full_time => return sizes.time_limit_ms,
         1 => (rng.pick(&TIMES_OF_ONE_NODE), MIN_TIME_MS),
         _ => (rng.pick(&TIMES_OF_CLUSTERS), sizes.failover_ms() * MIN_FAILOVERS),
@@ -82,7 +88,7 @@ pub(super) fn low_rate(sizes: &Sizes) -> u32 {
 
 pub(super) fn random_rate(sizes: &Sizes, nodes: u16, timing: Timing, rng: &mut Rng) -> u32 {
     let rate = match nodes {
-        _ if timing.is_about_races => RATE_OF_RACES,
+        _ if timing.is_about_races => rng.pick(&RATES_OF_RACES),
         _ if !timing.allows_low_rate => RATE,
         1 => RATE,
         _ => rng.pick(&[LOW_RATE, RATE]),

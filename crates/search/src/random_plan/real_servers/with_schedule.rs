@@ -29,8 +29,8 @@ pub(super) fn plan(
     // Each fault that the user has asked for must fit into the run.
     let needs_time = timing.has_independent_faults && (options.nemesis.is_some() || pins::placement(options).is_some());
     if !needs_time && options.time_limit_ms.is_none() {
-        sized.time_limit_ms = Some(random_time_limit_ms(&sizes, nodes, timing, &mut stream(seed, "time")));
-        sized.rate.get_or_insert(random_rate(&sizes, nodes, timing, &mut stream(seed, "rate")));
+        let rate = *sized.rate.get_or_insert(random_rate(&sizes, nodes, timing, &mut stream(seed, "rate")));
+        sized.time_limit_ms = Some(random_time_limit_ms(&sizes, nodes, rate, timing, &mut stream(seed, "time")));
     }
     sized.rate.get_or_insert(default_rate(&sizes));
 
@@ -60,7 +60,7 @@ fn add_further_faults(plan: &mut Plan, timing: Timing, options: &TestOptions, rn
     let mut draft = Draft::new(options, plan, stream(seed, "maintenance"))?;
     let is_placement_open = pins::placement(options).is_none();
     // Slow syncs or holds would leave little of a burst.
-    let allows_delays = is_placement_open && (plan.burst.is_none() || timing.is_about_races);
+    let allows_delays = is_placement_open && plan.burst.is_none();
     let allows_holds = allows_delays && draft.allows(FaultKind::Hold);
     let allows_slow_syncs = allows_delays && draft.allows(FaultKind::Disk);
     // Bursts and races need a cluster that works.

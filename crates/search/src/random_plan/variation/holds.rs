@@ -1,6 +1,6 @@
 //! Varies the holds of a regression test. Most stay at their place, but an edit may have moved the race.
 
-use rashomon_core::{HoldOptions, Rng};
+use rashomon_core::{HoldOptions, HoldPlace, Preemption, Rng};
 use rashomon_nemesis::{Event, Fault};
 use rashomon_plan::{Plan, VariationKind};
 
@@ -10,12 +10,30 @@ const MAX_INDEX_SHIFT: u32 = 2;
 pub(super) fn vary(plan: &mut Plan, kind: VariationKind, rng: &mut Rng) {
     for entry in &mut plan.schedule.entries {
         if let Fault::Hold(hold) = &mut entry.fault {
-            hold.options = varied(hold.options, kind, rng);
+            vary_preemption(&mut hold.options, kind, rng);
         }
         if let Some(trigger) = &mut entry.when
             && let Some(options) = trigger.event.hold_options()
         {
             trigger.event = Event::of_hold(varied(options, kind, rng));
+        }
+    }
+}
+
+fn vary_preemption(options: &mut Preemption, kind: VariationKind, rng: &mut Rng) {
+    if kind == VariationKind::OriginalRun {
+        return;
+    }
+    options.seed = rng.next_u64() as u32;
+    if kind == VariationKind::Original {
+        options.places.clear();
+    }
+    for place in &mut options.places {
+        let HoldPlace::Function { index, .. } = place else { continue };
+        match kind {
+            VariationKind::ShortGaps | VariationKind::NoGaps => *index = index.map(|index| nearby_index(index, rng)),
+            VariationKind::FullLoad => *index = None,
+            _ => {}
         }
     }
 }
@@ -34,8 +52,11 @@ fn varied(saved: HoldOptions, kind: VariationKind, rng: &mut Rng) -> HoldOptions
 
 /// `None`, which means any place, if the saved one is not in a function and so has no neighbors.
 fn nearby_place(saved: HoldOptions, rng: &mut Rng) -> Option<u32> {
-    let index = saved.function.and(saved.place)?;
+    saved.function.and(saved.place).map(|index| nearby_index(index, rng))
+}
+
+fn nearby_index(index: u32, rng: &mut Rng) -> u32 {
     let min = index.saturating_sub(MAX_INDEX_SHIFT);
     let max = index.saturating_add(MAX_INDEX_SHIFT);
-    Some(rng.between(min.into(), max.into()) as u32)
+    rng.between(min.into(), max.into()) as u32
 }

@@ -3,7 +3,7 @@
 use rashomon_nemesis::FaultKind;
 
 use super::activities::Activity;
-use crate::scenarios::draft::{DISK_ERRORS, LOSS_OF_UNSYNCED, MaintenanceCommand, TEAR};
+use crate::scenarios::draft::{DISK_ERRORS, LIGHT_PREEMPTION, LOSS_OF_UNSYNCED, MaintenanceCommand, TEAR};
 use crate::scenarios::{Draft, Event, FaultName};
 
 /// The crashes of a run, each as often as it should be chosen. A kill loses nothing, and `power:unsynced` everything.
@@ -24,6 +24,7 @@ const FOCUSED_GROUPS: usize = 2;
 // The shares of the runs that have each feature.
 const DISK_ERROR_PERCENT: u32 = 25;
 const HOLD_PERCENT: u32 = 80;
+const PREEMPTION_PERCENT: u32 = 10;
 const TOTAL_CRASH_PERCENT: u32 = 35;
 /// If a run has disk errors or holds, this share of its rounds does.
 const ROUND_PERCENT: u32 = 50;
@@ -37,6 +38,8 @@ pub(super) struct Mix {
     pub(super) crashes_all: bool,
     has_disk_errors: bool,
     has_holds: bool,
+    /// It changes the order in which threads reach their files.
+    pub(super) preemption: Option<FaultName>,
     /// The share of the writes that are interrupted at their first sync, when they have the most to lose.
     pub(super) sync_percent: u32,
     /// How many writes a round begins with.
@@ -103,6 +106,7 @@ impl Mix {
             writes: draft.rng.pick(&[[1, 1, 2], [1, 3, 6], [1, 3, 6], [2, 8, 30]]),
             keys: draft.rng.pick(&[1, 2, 2, 3]),
             max_calls_per_key: draft.rng.pick(&[None, None, None, Some(40)]),
+            preemption: if draft.has_feature(PREEMPTION_PERCENT) { draft.fault(&LIGHT_PREEMPTION) } else { None },
         }
     }
 

@@ -93,6 +93,9 @@ fn complete_command(round: &mut Round, command: &MaintenanceCommand) {
 
 fn interrupt_activity(draft: &mut Draft, round: &mut Round, mix: &Mix) {
     let activity = mix.activities[draft.rng.below(mix.activities.len())].clone();
+    if let Some(preemption) = &mix.preemption {
+        round.inject_everywhere(preemption);
+    }
     // Files mostly grow with their first writes, and those must not pass unobserved.
     let writes = if matches!(activity, Activity::RareSync(_)) { 1 } else { draft.rng.pick(&mix.writes) };
     round.await_successes(Write, writes);

@@ -2,7 +2,7 @@
 
 use rashomon_nemesis::FaultKind;
 
-use crate::scenarios::draft::{DISK_ERRORS, MaintenanceCommand};
+use crate::scenarios::draft::{DISK_ERRORS, LIGHT_PREEMPTION, MaintenanceCommand};
 use crate::scenarios::{Draft, FaultName};
 
 // The shares of the runs that have each feature.
@@ -11,6 +11,7 @@ const DISK_ERROR_PERCENT: u32 = 25;
 const MAINTENANCE_PERCENT: u32 = 50;
 const MEMBERSHIP_PERCENT: u32 = 25;
 const SLOW_PERCENT: u32 = 25;
+const PREEMPTION_PERCENT: u32 = 10;
 /// The share of the legs in which all clients send requests.
 const LOAD_PERCENT: u32 = 10;
 
@@ -20,7 +21,7 @@ pub(super) struct Features {
     pub(super) has_disk_errors: bool,
     pub(super) commands: Vec<MaintenanceCommand>,
     pub(super) removal: Option<FaultName>,
-    /// With slow links or syncs, each leader leaves more unfinished work to the next.
+    /// With slow links, syncs or threads, each leader leaves more unfinished work to the next.
     pub(super) slowness: Vec<FaultName>,
 }
 
@@ -63,6 +64,9 @@ impl Features {
             if draft.has_feature(SLOW_PERCENT) {
                 slowness.extend(draft.fault(&names));
             }
+        }
+        if draft.has_feature(PREEMPTION_PERCENT) {
+            slowness.extend(draft.fault(&LIGHT_PREEMPTION));
         }
         Self {
             crash: if has_crash { draft.crash() } else { None },

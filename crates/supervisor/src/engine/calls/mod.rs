@@ -87,7 +87,7 @@ pub(super) struct Call {
     /// As they were at the start of the call.
     pub(super) registers: Registers,
     /// Its timeouts count from here.
-    started_at: Time,
+    pub(super) started_at: Time,
     /// Whether its handler has returned [`Action::Wait`] before.
     pub(super) has_waited: bool,
     /// Whether [`Supervisor::execute`] has made a system call in its place.

@@ -189,6 +189,7 @@ impl Supervisor {
         if transfer.has_flag(libc::MSG_OOB) || transfer.has_flag(libc::MSG_ERRQUEUE) {
             return Err(Errno::EINVAL);
         }
+        self.thread_mut(call.thread)?.has_read_socket = true;
         let is_peek = transfer.has_flag(libc::MSG_PEEK);
         let fills_buffers = transfer.has_flag(libc::MSG_WAITALL) && !is_peek && !self.network.socket(id).is_datagram;
         let mut result_flags = NO_FLAGS;

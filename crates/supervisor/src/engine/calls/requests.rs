@@ -99,7 +99,7 @@ impl Supervisor {
                 response.send(Ok(()))
             }
             Request::Hold(host, options) => {
-                self.set_repeated_holds(host, options);
+                self.set_preemption(host, options);
                 response.send(Ok(()))
             }
             Request::SetBreakpoint(host, breakpoint) => {
@@ -196,6 +196,9 @@ impl Supervisor {
     fn signal_host(&mut self, host: HostId, signal: i32) -> usize {
         let mut processes = self.processes_on(host);
         processes.retain(|process| *process != self.first);
+        if !matches!(signal, libc::SIGSTOP | libc::SIGCONT) {
+            self.record_blocked_threads(host);
+        }
         match signal {
             libc::SIGKILL => self.kill_processes(&processes),
             libc::SIGSTOP => self.set_stopped(&processes, true),

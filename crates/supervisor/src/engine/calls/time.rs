@@ -21,6 +21,8 @@ const SHORT_YIELDS: u32 = 1024;
 const SHORT_YIELD: Duration = Duration::from_micros(2);
 /// A thread that keeps yielding waits twice as long each time, up to 10 ms.
 const MAX_YIELD_DOUBLINGS: u32 = 10;
+/// A thread that yields this often in a row spins. Many locks yield a few times before they sleep.
+const SPINNING_YIELDS: u32 = 64;
 
 /// `struct timezone`: the minutes west of Greenwich, and the kind of daylight saving time.
 type TimeZone = [i32; 2];
@@ -91,6 +93,9 @@ impl Supervisor {
         let has_made_other_calls = thread.busy_calls > 1;
         let earlier_yields = if has_made_other_calls { 0 } else { thread.yields };
         thread.yields = earlier_yields.saturating_add(1);
+        if earlier_yields >= SPINNING_YIELDS {
+            self.release_preempted(call.host);
+        }
         // The first yield is long enough for other threads to wake up.
         let is_short = (1..=SHORT_YIELDS).contains(&earlier_yields);
         let duration = if is_short { SHORT_YIELD } else { yield_duration(earlier_yields.saturating_sub(SHORT_YIELDS)) };

@@ -6,7 +6,7 @@ use nix::libc::{self, SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGPIPE, SIGSEGV, SIGSYS,
 use nix::unistd::Pid;
 use rashomon_binary::{has_symbol_table, is_language_runtime};
 
-use super::stack::CallStack;
+use super::stack::{CallStack, StackReader};
 use crate::engine::procfs;
 use crate::sys::Tracee;
 
@@ -20,6 +20,7 @@ const MAX_TRAPS: u32 = 4;
 /// Watches the signals and the exit of one traced process, in virtual or real time.
 #[derive(Default)]
 pub struct CrashSite {
+    reader: StackReader,
     traps: u32,
     /// A signal, and the stack of the thread that got it.
     last: Option<(i32, CallStack)>,
@@ -50,7 +51,7 @@ impl CrashSite {
         }
         self.traps = self.traps.saturating_add(u32::from(is_trap));
         let is_routine = is_trap && !is_fatal && self.traps > MAX_TRAPS;
-        self.last = if is_routine { None } else { CallStack::read(thread).map(|stack| (signal, stack)) };
+        self.last = if is_routine { None } else { self.reader.read(thread).map(|stack| (signal, stack)) };
     }
 
     /// The thread must be stopped for the caller, at the start of `exit_group`.
@@ -65,7 +66,7 @@ impl CrashSite {
         let is_interpreter = fs::read_link(&program).is_ok_and(|path| is_language_runtime(&path.to_string_lossy()));
         let has_names = !is_interpreter && File::open(&program).is_ok_and(|file| has_symbol_table(&file));
         if has_names && cfg!(target_arch = "x86_64") {
-            self.at_exit = CallStack::read(thread).filter(|stack| stack.starts_in_native_code);
+            self.at_exit = self.reader.read(thread).filter(|stack| stack.starts_in_native_code);
         }
     }
 
@@ -82,8 +83,8 @@ impl CrashSite {
         if status == 0 || signal == Some(libc::SIGKILL) {
             return Vec::new();
         }
-        let stack = self.stack_for(signal).or(self.at_exit.as_ref());
-        stack.map(CallStack::own_functions).unwrap_or_default()
+        let Some(stack) = self.stack_for(signal).or(self.at_exit.as_ref()) else { return Vec::new() };
+        self.reader.names().own_frames(stack).into_iter().map(|frame| frame.function).collect()
     }
 
     /// Runtimes turn traps into exceptions, so those don't explain a later end of another kind.

@@ -73,6 +73,14 @@ impl CodeMapping {
         (self.addresses.start, self.offset, self.inode) == (other.addresses.start, other.offset, other.inode)
     }
 
+    /// False if the process has unloaded the library.
+    pub(super) fn is_still_in(&self, id: Pid) -> bool {
+        // Reading all mappings takes much longer, and preemption needs this for each hold.
+        let link = format!("/proc/{id}/map_files/{:x}-{:x}", self.addresses.start, self.addresses.end);
+        let is_unchanged = fs::read_link(link).is_ok_and(|path| path == self.path);
+        is_unchanged || Self::all_of(id).iter().any(|mapping| mapping.starts_like(self))
+    }
+
     pub(super) fn file_name(&self) -> String {
         self.path.file_name().unwrap_or_default().to_string_lossy().into()
     }

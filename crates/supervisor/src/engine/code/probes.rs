@@ -4,7 +4,6 @@
 //! Nothing removes a probe until it is hit. Unless a hold waits there, the thread then goes on as if it had never existed.
 //! So a run is the same whichever other probes it has.
 
-use std::cell::LazyCell;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::rc::Rc;
@@ -36,19 +35,14 @@ impl Supervisor {
             all.retain(|other| !other.mapping.overlaps(&code.mapping.addresses));
             all.push(code);
         }
-        let candidates = Vec::from_iter(self.code_candidates(id).into_iter().flat_map(|sites| sites.keys().copied()));
-        self.set_probes(id, &candidates);
     }
 
-    /// The sites must be sorted. Those of files that the process has not loaded are ignored.
+    /// Sets probes for holds. The sites must be sorted. Those of files that the process has not loaded are ignored.
     pub(in crate::engine) fn set_probes(&mut self, id: Pid, sites: &[FileSite]) {
         let Some(process) = self.processes.get(&id) else { return };
-        let current = LazyCell::new(|| CodeMapping::all_of(id));
-        for code in process.code.iter() {
+        for code in process.code.iter().filter(|code| code.allows_holds) {
             let sites = Vec::from_iter(sites.iter().filter(|(file, _)| *file == code.file).map(|(_, site)| *site));
-            if sites.is_empty()
-                || (code.is_library && !current.iter().any(|mapping| mapping.starts_like(&code.mapping)))
-            {
+            if sites.is_empty() || (code.is_library && !code.mapping.is_still_in(id)) {
                 continue;
             }
             if let Ok(memory) = open_memory(id) {
@@ -72,21 +66,26 @@ impl Supervisor {
 
     /// The thread has hit a probe. Returns `None` if it can be resumed.
     pub(in crate::engine) fn pass_probe(&mut self, id: Pid, address: u64, site: FileSite) -> Result<Option<Stop>> {
-        // A thread that was held here hits the probe again when it goes on.
+        // The place may have got another probe while the thread was held there.
         let was_held = self.thread_mut(id)?.held_at.take_if(|held_at| *held_at == address).is_some();
         if self.remove_unused_probe(id, address, site)? {
             return Ok(None);
         }
-        if !was_held && self.hold_in_code(id, site) {
+        let is_held = !was_held && self.hold_in_code(id, site);
+        let is_removed = self.remove_unused_probe(id, address, site)?;
+        if is_held {
             self.thread_mut(id)?.held_at = Some(address);
             return Ok(Some(Stop::Held));
+        }
+        if is_removed {
+            return Ok(None);
         }
         self.step_over(id, address, site.1.first_byte, 1)
     }
 
     /// Returns `false` if a hold waits there.
     pub(super) fn remove_unused_probe(&self, thread: Pid, address: u64, site: FileSite) -> Result<bool> {
-        let is_used = |id| self.is_code_candidate(id, site) || self.has_trap(id, address);
+        let is_used = |id| self.is_hold_probe(id, site) || self.has_trap(id, address);
         if is_used(thread) {
             return Ok(false);
         }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use nix::unistd::Pid;
 use rashomon_binary::{BuildId, CodeMap, Coverage, FileCoverage, IndexSet, Site};
-use rashomon_binary::{is_infrastructure_file, is_language_runtime};
+use rashomon_binary::{is_infrastructure_file, is_language_runtime, is_python};
 
 use super::mappings::CodeMapping;
 use super::traps::FileVersion;
@@ -38,6 +38,8 @@ pub(in crate::engine) struct Programs {
 pub(in crate::engine) struct ProgramFile {
     pub(in crate::engine) name: String,
     pub(in crate::engine) map: CodeMap,
+    /// The interpreter gets preemption, but no coverage.
+    pub(in crate::engine) is_python: bool,
     id: BuildId,
     is_server: bool,
     /// By block, also in earlier runs.
@@ -100,7 +102,7 @@ impl Programs {
         };
         let mut sum = Coverage { unmeasured: self.unmeasured.clone(), ..Coverage::default() };
         // One build may have several names.
-        for file in &self.files {
+        for file in self.files.iter().filter(|file| !file.is_python) {
             sum.add(&Coverage { files: [(file.id.clone(), of_file(file))].into(), ..Coverage::default() });
         }
         sum
@@ -120,6 +122,12 @@ impl Supervisor {
             self.programs.server_names.insert(process.name.clone());
         }
         self.note_code(id, &(0..u64::MAX));
+    }
+
+    pub(in crate::engine) fn servers_on(&self, host: HostId) -> Vec<Pid> {
+        let mut servers = self.processes_on(host);
+        servers.retain(|id| self.processes[id].is_server);
+        servers
     }
 
     fn is_dependency(&self, id: Pid) -> bool {
@@ -145,6 +153,12 @@ impl Supervisor {
         for mapping in CodeMapping::all_of(id).into_iter().filter(|mapping| mapping.overlaps(addresses)) {
             let is_library = mapping.path != program;
             let path = mapping.path.to_string_lossy();
+            if allows_holds
+                && is_python(&path)
+                && let Ok(file) = self.read_program_file(id, &mapping)
+            {
+                self.add_code(id, LoadedCode { mapping: mapping.clone(), file, is_library, allows_holds }, false);
+            }
             if is_library && (mapping.path.is_relative() || is_infrastructure_file(&path)) {
                 continue;
             }
@@ -162,12 +176,19 @@ impl Supervisor {
                 Err(_) => {}
             }
         }
+        if self.processes[&id].code.iter().any(|code| code.mapping.overlaps(addresses)) {
+            self.set_hold_probes(id);
+        }
     }
 
     fn program_file(&mut self, id: Pid, mapping: &CodeMapping) -> Result<FileIndex, String> {
         if is_language_runtime(&mapping.path.to_string_lossy()) {
             return Err("is an interpreter or a virtual machine".into());
         }
+        self.read_program_file(id, mapping)
+    }
+
+    fn read_program_file(&mut self, id: Pid, mapping: &CodeMapping) -> Result<FileIndex, String> {
         let opened = mapping.open(id).and_then(|file| Some((FileVersion::of(&file)?, file)));
         let (version, file) = opened.ok_or("can't be opened")?;
         if let Some(known) = self.programs.by_version.get(&version) {
@@ -193,6 +214,7 @@ impl Supervisor {
             }
         }
         files.push(ProgramFile {
+            is_python: is_python(&name),
             name,
             map,
             id,

@@ -1,10 +1,12 @@
 //! The call stack of a stopped thread. Reading it changes nothing in the process.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 
 use nix::unistd::Pid;
-use rashomon_binary::{Caller, FrameRegisters, UnwindTable, is_c_runtime_file, is_own_function, source_names};
+use rashomon_binary::{Caller, FrameRegisters, SourceFrame, UnwindTable};
+use rashomon_binary::{is_c_runtime_file, is_go_program, source_frames};
 
 use super::mappings::CodeMapping;
 use crate::sys::Tracee;
@@ -13,79 +15,116 @@ const MAX_DEPTH: usize = 32;
 /// How far the stack is searched for a return address, if a function has no unwind table.
 const MAX_SCANNED_WORDS: u64 = 256;
 const WORD_BYTES: u64 = 8;
-/// Templates have names of any length.
-const MAX_NAME_CHARS: usize = 120;
 
-pub(super) struct CallStack {
-    /// They stay open, because looking up names is slow, and only needed after the process has died.
+/// Reads stacks, and keeps their files open. Looking up names is slow, so it is done later, and once for all stacks.
+#[derive(Default)]
+pub(in crate::engine) struct StackReader {
     files: Vec<StackFile>,
-    /// The innermost first: an index of `files`, and the offset of an instruction in that file.
-    frames: Vec<(usize, u64)>,
+}
+
+pub(in crate::engine) struct CallStack {
+    /// The innermost first.
+    frames: Vec<Location>,
     /// Whether the innermost function has an unwind table. Go and the code of a JIT compiler have none.
     pub(super) starts_in_native_code: bool,
+    pub(in crate::engine) starts_in_go: bool,
 }
+
+/// An index of [`StackReader::files`], and the offset of an instruction in that file.
+type Location = (usize, u64);
 
 struct StackFile {
     mapping: CodeMapping,
     file: File,
     table: Option<UnwindTable>,
+    is_go: bool,
+    /// Those that are in some stack.
+    offsets: BTreeSet<u64>,
 }
 
-impl CallStack {
+/// The functions outside of standard libraries. A stripped one is like `server+0x11a9`.
+pub(in crate::engine) struct StackNames(BTreeMap<Location, Vec<SourceFrame>>);
+
+impl StackReader {
     /// `None` if the thread was killed, or its memory can't be read.
-    pub(super) fn read(thread: Pid) -> Option<Self> {
+    pub(in crate::engine) fn read(&mut self, thread: Pid) -> Option<CallStack> {
         let registers = Tracee(thread).registers().ok()?;
         let memory = File::open(format!("/proc/{thread}/mem")).ok()?;
         let mappings = CodeMapping::all_of(thread);
-        let mut stack = Self { files: Vec::new(), frames: Vec::new(), starts_in_native_code: false };
+        let mut stack = CallStack { frames: Vec::new(), starts_in_native_code: false, starts_in_go: false };
         let mut frame = FrameRegisters { instruction: registers.rip, stack: registers.rsp, base: registers.rbp };
         for depth in 0..MAX_DEPTH {
             // After a call that never returns, the return address may be in the next function.
             let address = frame.instruction.saturating_sub(u64::from(depth > 0));
-            let location = stack.locate(thread, &mappings, address);
+            let location = self.locate(thread, &mappings, address);
             stack.frames.extend(location);
-            let caller = location.and_then(|(index, offset)| {
-                stack.files[index].table.as_ref()?.caller(offset, frame, |address| read_word(&memory, address))
+            let in_table = location.and_then(|(index, offset)| {
+                self.files[index].table.as_ref()?.caller(offset, frame, |address| read_word(&memory, address))
             });
-            stack.starts_in_native_code |= depth == 0 && caller.is_some();
-            match caller.unwrap_or_else(|| guess_caller(&memory, &mappings, frame)) {
-                Caller::Frame(caller) => frame = caller,
-                Caller::EndOfStack => break,
+            let is_go = in_table.is_none() && location.is_some_and(|(index, _)| self.files[index].is_go);
+            if depth == 0 {
+                stack.starts_in_native_code = in_table.is_some();
+                stack.starts_in_go = is_go;
             }
+            let caller = match in_table {
+                Some(caller) => caller,
+                None if is_go => follow_frame_pointer(&memory, frame).map_or(Caller::EndOfStack, Caller::Frame),
+                None => guess_caller(&memory, &mappings, frame),
+            };
+            let Caller::Frame(caller) = caller else { break };
+            frame = caller;
         }
         Some(stack)
     }
 
-    /// The index of the file with this instruction, and the offset in it.
-    fn locate(&mut self, thread: Pid, mappings: &[CodeMapping], address: u64) -> Option<(usize, u64)> {
+    fn locate(&mut self, thread: Pid, mappings: &[CodeMapping], address: u64) -> Option<Location> {
         let mapping = mappings.iter().find(|mapping| mapping.addresses.contains(&address))?;
         let index = self.files.iter().position(|file| file.mapping.starts_like(mapping)).unwrap_or(self.files.len());
         if index == self.files.len() {
             let file = mapping.open(thread)?;
-            self.files.push(StackFile { mapping: mapping.clone(), table: UnwindTable::read(&file), file });
+            self.files.push(StackFile {
+                mapping: mapping.clone(),
+                table: UnwindTable::read(&file),
+                is_go: is_go_program(&file),
+                offsets: BTreeSet::new(),
+                file,
+            });
         }
-        Some((index, mapping.offset_of(address)))
+        let offset = mapping.offset_of(address);
+        self.files[index].offsets.insert(offset);
+        Some((index, offset))
     }
 
-    /// The functions outside of standard libraries, the innermost first. A stripped one is like `server+0x11a9`.
-    pub(super) fn own_functions(&self) -> Vec<String> {
-        let mut names_by_file = Vec::new();
-        for (index, StackFile { mapping, file, .. }) in self.files.iter().enumerate() {
-            let in_file = self.frames.iter().filter(|(file_index, _)| *file_index == index);
-            let offsets = Vec::from_iter(in_file.map(|(_, offset)| *offset));
-            let is_own = !is_c_runtime_file(&mapping.file_name());
-            names_by_file.push(is_own.then(|| source_names(file, &offsets)));
-        }
-        let mut functions = Vec::new();
-        for (index, offset) in &self.frames {
-            let Some(names) = &names_by_file[*index] else { continue };
-            match names.get(offset).filter(|names| !names.is_empty()) {
-                Some(names) => functions.extend(names.iter().filter(|name| is_own_function(name)).cloned()),
-                None => functions.push(format!("{}+{offset:#x}", self.files[*index].mapping.file_name())),
+    /// For all stacks so far.
+    pub(in crate::engine) fn names(&self) -> StackNames {
+        let mut names = BTreeMap::new();
+        for (index, StackFile { mapping, file, offsets, .. }) in self.files.iter().enumerate() {
+            let file_name = mapping.file_name();
+            if is_c_runtime_file(&file_name) {
+                continue;
+            }
+            let mut known = source_frames(file, offsets);
+            for offset in offsets {
+                let stripped = || vec![SourceFrame { function: format!("{file_name}+{offset:#x}"), line: None }];
+                names.insert((index, *offset), known.remove(offset).unwrap_or_else(stripped));
             }
         }
-        functions.iter().take(MAX_DEPTH).map(|name| name.chars().take(MAX_NAME_CHARS).collect()).collect()
+        StackNames(names)
     }
+}
+
+impl StackNames {
+    /// The innermost first.
+    pub(in crate::engine) fn own_frames(&self, stack: &CallStack) -> Vec<SourceFrame> {
+        stack.frames.iter().filter_map(|location| self.0.get(location)).flatten().take(MAX_DEPTH).cloned().collect()
+    }
+}
+
+/// Skips the direct caller of a function that has no frame, or not yet.
+fn follow_frame_pointer(memory: &File, frame: FrameRegisters) -> Option<FrameRegisters> {
+    let return_slot = frame.base.checked_add(WORD_BYTES)?;
+    let instruction = read_word(memory, return_slot)?;
+    Some(FrameRegisters { instruction, stack: return_slot + WORD_BYTES, base: read_word(memory, frame.base)? })
 }
 
 /// Takes the nearest pointer to code as the return address. musl has no unwind tables, and neither has a null function pointer.

@@ -1,235 +1,107 @@
-//! Holds one thread of a host, as Linux may do at any instruction, while the others go on.
+//! Holds threads, as Linux may do at any instruction, while the other threads go on.
 //!
-//! The place should be chosen evenly among those that run: a race is as likely in code that runs once per request as in an inner
-//! loop. But which places run is not known. So a [`Search`] begins with a few random candidates, and doubles them until a thread
-//! reaches one. The next search begins with almost that many. [`in_code`] and [`at_calls`] have the two kinds of candidates.
+//! [`preemption`] holds many threads briefly, to find races. An [`awaited`] hold stops one thread until another fault has hit its
+//! host, and preemption pauses meanwhile. Both use the [`call_places`] and the [`code_places`].
 
-mod at_calls;
-mod in_code;
-
-use std::collections::BTreeMap;
-use std::ops::Range;
-use std::time::Duration;
+mod awaited;
+mod call_places;
+mod code_places;
+mod preemption;
 
 use nix::unistd::Pid;
-use rashomon_core::{HoldOptions, HoldSites, Rng, Time};
+use rashomon_core::Time;
 
 use super::Supervisor;
-use super::clock::after;
-use super::code::{FileIndex, FileSite};
-use super::host::BREAKPOINT_PAUSE;
-use crate::{HeldThread, HostId};
-pub(super) use at_calls::CallKind;
+use super::code::FileSite;
+use crate::{HeldThread, HoldCause, HostId};
+use awaited::AwaitedHold;
+pub(super) use call_places::CallKind;
+use preemption::Preempter;
 
-/// The candidates double after this time, in which a few requests arrive.
-const ROUND: Duration = Duration::from_millis(25);
-/// Shorter holds only make sense with more requests, so their rounds are shorter, too.
-const MIN_ROUND: Duration = Duration::from_millis(4);
-/// The interesting file operations are rare, so they are worth a longer wait.
-const FILE_ROUND: Duration = Duration::from_millis(200);
-/// A search skips the rounds of the one before it, except for this many. The early ones have too few candidates to be worth their time.
-const REPEATED_ROUNDS: u32 = 2;
-/// A longer search only shows that the server was idle.
-const MAX_SKIPPED_ROUNDS: u32 = 5;
 /// Later holds are counted, but not listed.
 const MAX_LISTED_HOLDS: usize = 100_000;
 
 /// The holds of one host.
 #[derive(Default)]
 pub(super) struct Holds {
-    /// Those of a fault, one after the other.
-    repeated: Option<Source>,
-    /// The one that another fault waits for. The repeated ones pause meanwhile.
-    awaited: Option<Source>,
-    state: State,
-    /// Each with the number of hits that still pass. Those that no thread has reached stay for the next search. Otherwise code that
-    /// runs rarely, such as an election, would hardly ever have one.
-    code_candidates: BTreeMap<FileSite, u8>,
-    /// By file and [name hash](HoldOptions::function). Looking through all names in each round would be slow.
-    function_ranges: BTreeMap<(FileIndex, u32), Vec<Range<u64>>>,
-    skipped_rounds: u32,
-    /// Of the repeated ones, since the start of the run.
+    awaited: AwaitedHold,
+    preempter: Option<Preempter>,
+    /// Of preemption, since the start of the run.
     pub(super) count: u64,
-    /// When each kind of system call was last made.
-    reached_at: BTreeMap<u64, Time>,
-    /// Whether a file has got another name or size since the last sync, other than by a write.
-    has_new_layout: bool,
-}
-
-struct Source {
-    options: HoldOptions,
-    /// Each search gets its seed from here, so that its choices don't depend on how long the earlier ones took.
-    seeds: Rng,
-}
-
-#[derive(Default)]
-enum State {
-    #[default]
-    Idle,
-    Searching(Box<Search>),
-    Holding {
-        thread: Pid,
-        until: Time,
-        /// `for 20 ms in wal.Save (etcd+0x5f1c20)`.
-        description: String,
-    },
-}
-
-struct Search {
-    sites: HoldSites,
-    /// See [`HoldOptions::place`].
-    only_place: Option<u32>,
-    /// See [`HoldOptions::function`].
-    only_function: Option<u32>,
-    duration: Duration,
-    seed: u64,
-    rng: Rng,
-    rounds: u32,
-    round: Duration,
-    next_round_at: Time,
-}
-
-impl Source {
-    fn new(options: HoldOptions, host: HostId) -> Self {
-        Self { options, seeds: Rng::stream(options.seed.into(), &format!("holds {}", host.0)) }
-    }
-
-    fn next_search(&mut self, skipped_rounds: u32) -> Search {
-        let seed = self.seeds.next_u64();
-        let max_us = u64::from(self.options.max_us);
-        let round = match self.options.sites {
-            HoldSites::File => FILE_ROUND,
-            _ => Duration::from_micros(max_us).clamp(MIN_ROUND, ROUND),
-        };
-        Search {
-            sites: self.options.sites,
-            only_place: self.options.place,
-            only_function: self.options.function,
-            duration: Duration::from_micros(self.seeds.between(max_us / 2, max_us)),
-            seed,
-            rng: Rng::from_seed(seed),
-            rounds: skipped_rounds,
-            round,
-            next_round_at: Time::ZERO,
-        }
-    }
 }
 
 impl Holds {
-    pub(super) fn is_holding(&self) -> bool {
-        matches!(self.state, State::Holding { .. })
+    fn is_holding(&self) -> bool {
+        self.awaited.is_holding() || self.preempter.as_ref().is_some_and(Preempter::is_holding)
     }
 
-    fn search(&mut self) -> Option<&mut Search> {
-        match &mut self.state {
-            State::Searching(search) => Some(search),
-            State::Idle | State::Holding { .. } => None,
+    pub(super) fn note_response(&mut self) {
+        if let Some(preempter) = &mut self.preempter {
+            preempter.note_response();
         }
     }
 }
 
 impl Supervisor {
-    pub(super) fn set_repeated_holds(&mut self, host: HostId, options: Option<HoldOptions>) {
-        let holds = &mut self.host_mut(host).holds;
-        if holds.repeated.as_ref().map(|source| source.options) == options {
-            return;
-        }
-        holds.repeated = options.map(|options| Source::new(options, host));
-        if holds.awaited.is_none() {
-            self.end_hold(host);
-        }
-    }
-
-    pub(super) fn set_awaited_hold(&mut self, host: HostId, options: Option<HoldOptions>) {
-        let holds = &mut self.host_mut(host).holds;
-        if holds.awaited.is_some() || options.is_some() {
-            holds.awaited = options.map(|options| Source::new(options, host));
-            self.end_hold(host);
-        }
-    }
-
-    /// Holds this thread as the awaited hold of its host, without a search. The caller must leave it stopped.
-    pub(super) fn begin_awaited_hold(&mut self, id: Pid, place: String, options: HoldOptions) {
-        let host = self.threads[&id].host;
-        self.set_awaited_hold(host, Some(options));
-        self.advance_holds(host, id);
-        self.hold(id, place, options.sites, None, 0);
-    }
-
-    /// Describes the awaited hold, once it has lasted long enough.
-    pub(super) fn completed_hold(&self, host: HostId) -> Option<String> {
-        let holds = &self.host(host).holds;
-        let State::Holding { thread, until, description } = &holds.state else { return None };
-        let is_complete = holds.awaited.is_some() && *until <= self.clock.now() && self.threads.contains_key(thread);
-        is_complete.then(|| description.clone())
-    }
-
     /// A thread of this host is about to run. Nothing needs to happen while none does.
     pub(super) fn advance_holds(&mut self, host: HostId, next: Pid) {
-        if let State::Holding { thread, .. } = self.host(host).holds.state
-            && (thread == next || !self.threads.contains_key(&thread))
-        {
-            self.note_release(thread);
-            self.host_mut(host).holds.state = State::Idle;
-        }
-        let now = self.clock.now();
-        let holds = &mut self.host_mut(host).holds;
-        if matches!(holds.state, State::Idle)
-            && let Some(source) = holds.awaited.as_mut().or(holds.repeated.as_mut())
-        {
-            holds.state = State::Searching(source.next_search(holds.skipped_rounds).into());
-        }
-        if let Some(search) = holds.search().filter(|search| search.next_round_at <= now) {
-            search.rounds += 1;
-            search.next_round_at = after(now, search.round);
-            self.add_code_candidates(host);
-        }
+        self.advance_awaited_hold(host, next);
+        self.advance_preemption(host, next);
     }
 
-    /// Ends the search of its host with this thread, which the caller must leave stopped. `sites`, `function` and `number`
-    /// identify the place.
-    fn hold(&mut self, id: Pid, place: String, sites: HoldSites, function: Option<u32>, number: u32) {
-        let host = self.threads[&id].host;
-        let now = self.clock.now();
-        let holds = &mut self.host_mut(host).holds;
-        let Some(&mut Search { duration, rounds, .. }) = holds.search() else { return };
-        holds.skipped_rounds = rounds.saturating_sub(REPEATED_ROUNDS).min(MAX_SKIPPED_ROUNDS);
-        let until = after(now, duration);
-        let description = match until.0 - now.0 {
-            0 => place.clone(),
-            ns => format!("for {} {place}", rashomon_core::duration(ns)),
-        };
-        holds.state = State::Holding { thread: id, until, description };
-        holds.count += u64::from(holds.awaited.is_none());
-        // The fault needs some time to hit.
-        let runs_at = if holds.awaited.is_some() { after(until, BREAKPOINT_PAUSE) } else { until };
-        let source = holds.awaited.as_ref().or(holds.repeated.as_ref()).filter(|_| sites != HoldSites::Clock);
-        let again = source.map(|source| HoldOptions { sites, function, place: Some(number), ..source.options });
-        self.schedule(id, runs_at);
-        if self.held_threads.len() < MAX_LISTED_HOLDS {
-            let host = self.host_name(host).into();
-            let program = self.processes[&self.threads[&id].process].name.replace(char::is_control, "?");
-            self.held_threads.push(HeldThread {
-                host,
-                program,
-                thread: id.as_raw(),
-                from: now,
-                to: runs_at,
-                place,
-                again,
-            });
-        }
+    /// Whether another thread of its host is held.
+    pub(super) fn is_during_hold(&self, id: Pid) -> bool {
+        self.threads.get(&id).is_some_and(|thread| self.host(thread.host).holds.is_holding())
     }
 
-    /// Also ends a search.
-    fn end_hold(&mut self, host: HostId) {
-        let holds = &mut self.host_mut(host).holds;
-        holds.code_candidates.clear();
-        holds.skipped_rounds = 0;
-        if let State::Holding { thread, .. } = std::mem::take(&mut holds.state) {
-            self.note_release(thread);
-            self.schedule(thread, self.clock.now());
+    /// Sets the probes for holds in a process that has loaded code.
+    pub(super) fn set_hold_probes(&mut self, process: Pid) {
+        let Some(host) = self.threads.get(&process).map(|thread| thread.host) else { return };
+        let candidates = self.host(host).holds.awaited.code_candidates();
+        self.set_probes(process, &candidates);
+        self.set_preemption_probes(host, process);
+    }
+
+    /// Whether a hold needs the probe at this site. Other probes must not influence the run.
+    pub(super) fn is_hold_probe(&self, id: Pid, site: FileSite) -> bool {
+        let Some(thread) = self.threads.get(&id) else { return false };
+        let Some(process) = self.processes.get(&thread.process) else { return false };
+        let holds = &self.host(thread.host).holds;
+        let is_watched = holds.preempter.as_ref().is_some_and(|preempter| preempter.watches(site));
+        (is_watched || holds.awaited.is_candidate(site))
+            && process.code.iter().any(|code| code.file == site.0 && code.allows_holds)
+    }
+
+    /// The thread has hit [such a probe](Self::is_hold_probe). Returns whether it is held.
+    pub(super) fn hold_in_code(&mut self, id: Pid, site: FileSite) -> bool {
+        self.await_in_code(id, site) || self.preempt_in_code(id, site)
+    }
+
+    /// The caller must leave the thread stopped. Returns the index of the hold in the report, if it is listed.
+    fn hold_until(&mut self, id: Pid, until: Time, place: String, cause: HoldCause) -> Option<usize> {
+        self.schedule(id, until);
+        let index = self.held_threads.len();
+        if index == MAX_LISTED_HOLDS {
+            return None;
         }
+        let thread = &self.threads[&id];
+        self.held_threads.push(HeldThread {
+            host: self.host_name(thread.host).into(),
+            program: self.processes[&thread.process].name.replace(char::is_control, "?"),
+            thread: id.as_raw(),
+            from: self.clock.now(),
+            to: until,
+            place,
+            stack: Vec::new(),
+            cause,
+        });
+        Some(index)
+    }
+
+    /// Ends the hold of a thread before its time.
+    fn release(&mut self, id: Pid) {
+        self.note_release(id);
+        self.schedule(id, self.clock.now());
     }
 
     fn note_release(&mut self, id: Pid) {

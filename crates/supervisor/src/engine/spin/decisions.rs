@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use iced_x86::{InstructionInfo, InstructionInfoFactory, OpAccess, RflagsBits};
+use iced_x86::{InstructionInfo, InstructionInfoFactory, Mnemonic, OpAccess, RflagsBits};
 use nix::unistd::Pid;
 
 use super::accesses::{Access, memory_accesses};
@@ -25,6 +25,8 @@ pub(super) struct Decisions {
     /// Those whose result was used.
     comparisons: BTreeSet<Comparison>,
     last_comparison: Option<Comparison>,
+    /// Only loops that wait have the instruction `pause`.
+    has_paused: bool,
 }
 
 /// Any instruction that sets flags.
@@ -45,6 +47,7 @@ impl Decisions {
             used_addresses: BTreeSet::new(),
             comparisons: BTreeSet::new(),
             last_comparison: None,
+            has_paused: false,
         }
     }
 
@@ -54,6 +57,7 @@ impl Decisions {
         if instruction.is_loop() || instruction.is_loopcc() || instruction.is_jcx_short() {
             return false;
         }
+        self.has_paused |= instruction.mnemonic() == Mnemonic::Pause;
         let info = self.factory.info(instruction);
         let Some(accesses) = memory_accesses(next, info) else { return false };
         self.positions.insert((Reverse(registers.rsp), registers.rip));
@@ -70,13 +74,14 @@ impl Decisions {
     }
 
     /// An address in the loop, if the thread has made no progress. It does not depend on where the watching has started.
-    pub(super) fn loop_shared_with(&self, earlier: &Self) -> Option<u64> {
-        let is_known = self.steps == STEPS && self.comparisons.iter().all(|comparison| comparison.inputs.is_some());
-        let is_same = self.positions == earlier.positions
-            && self.used_addresses == earlier.used_addresses
-            && self.comparisons == earlier.comparisons;
+    pub(super) fn loop_shared_with(&self, earlier: &Self, is_during_hold: bool) -> Option<u64> {
+        let is_known = self.comparisons.iter().all(|comparison| comparison.inputs.is_some());
+        let is_same_loop =
+            self.steps == STEPS && self.positions == earlier.positions && self.used_addresses == earlier.used_addresses;
+        // A spinlock with a backoff compares its growing count.
+        let is_waiting = (is_known && self.comparisons == earlier.comparisons) || (is_during_hold && self.has_paused);
         let (_, address) = self.positions.first()?;
-        (is_known && is_same).then_some(*address)
+        (is_same_loop && is_waiting).then_some(*address)
     }
 }
 

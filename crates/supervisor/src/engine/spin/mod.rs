@@ -120,7 +120,7 @@ impl Supervisor {
             return Ok(Some(stop));
         }
         if let Some(earlier) = &computation.decisions
-            && let Some(address) = decisions.loop_shared_with(earlier)
+            && let Some(address) = decisions.loop_shared_with(earlier, self.is_during_hold(id))
             && let Some(stop) = self.end_with_new_loop(id, address)
         {
             return Ok(Some(stop));
@@ -147,12 +147,13 @@ impl Supervisor {
         Ok(self.step_over_trap(id, steps)?.or(Some(Stop::Spin)))
     }
 
-    /// Like `sched_yield`.
+    /// Like `sched_yield`. It also ends the holds that the thread may be waiting for.
     pub(super) fn yield_in_loop(&mut self, id: Pid) -> Result<()> {
         let state = self.spin_state(id)?;
         state.yields = state.yields.saturating_add(1);
         let pause = yield_duration(state.yields);
         let is_idle = state.idle_lap_len.is_some();
+        self.release_preempted(self.threads[&id].host);
         self.wake_pollers();
         // If nothing else can happen, an idle loop is a deadlock.
         if !is_idle || self.next_event().is_some() {
