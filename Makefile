@@ -148,7 +148,7 @@ test-systems: packages build
 		target/release/rashomon campaign $$campaign || status=1; \
 	done; exit $$status
 
-# docs/internals/bug-benchmark.md. The default takes up to 20 CPU minutes. Another suite: `make bug-benchmark ARGS='raft --jobs 2'`.
+# docs/internals/bug-benchmark.md. The default takes up to 25 CPU minutes. Another suite: `make bug-benchmark ARGS='raft --jobs 2'`.
 bug-benchmark: packages build $(NEW_GO)
 	tools/bug-benchmark/run $(ARGS)
 

@@ -19,6 +19,7 @@ const MAX_DEBUG_INFO_BYTES: u64 = 128 << 20;
 const MAX_DEBUG_SECTION_BYTES: u64 = 256 << 20;
 /// Templates have names of any length.
 const MAX_NAME_CHARS: usize = 120;
+const GO_LOCK_WAITS: [&str; 3] = ["sync.runtime_SemacquireMutex", "sync.runtime_SemacquireRWMutex", "runtime.chansend"];
 
 /// A position in the source code. It prints as `wal.Save (wal.go:42)`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -27,6 +28,15 @@ pub struct SourceFrame {
     pub function: String,
     /// `wal.go:42`, if the file has debug information.
     pub line: Option<String>,
+}
+
+impl SourceFrame {
+    /// Shortens the names from a program, and removes their control characters.
+    #[must_use]
+    pub fn printable(function: &str, line: Option<&str>) -> Self {
+        let printable = |text: &str| text.chars().filter(|char| !char.is_control()).take(MAX_NAME_CHARS).collect();
+        Self { function: printable(function), line: line.map(printable) }
+    }
 }
 
 impl fmt::Display for SourceFrame {
@@ -60,13 +70,22 @@ pub fn source_frames(file: &File, offsets: &BTreeSet<u64>) -> BTreeMap<u64, Vec<
 
 /// The frame as it is shown; `None` if it belongs to a standard library.
 fn own_frame(frame: &SourceFrame, is_in_go_program: bool) -> Option<SourceFrame> {
-    let printable = |text: &str| text.chars().filter(|char| !char.is_control()).take(MAX_NAME_CHARS).collect();
     let name = frame.function.as_str();
     // The C functions of a Go program have no package.
     let is_go = is_in_go_program && name.contains('.');
     let is_own = if is_go { !is_go_infrastructure(name) } else { is_own_function(name) };
     let name = if is_go { without_folders(name) } else { name };
-    is_own.then(|| SourceFrame { function: printable(name), line: frame.line.as_deref().map(printable) })
+    is_own.then(|| SourceFrame::printable(name, frame.line.as_deref()))
+}
+
+/// Those of the file offsets at which a goroutine waits for a mutex, or to send on a channel. Idle goroutines wait elsewhere.
+#[must_use]
+pub fn go_lock_waits(file: &File, offsets: &BTreeSet<u64>) -> Vec<u64> {
+    let Some(elf) = Elf::open(file) else { return Vec::new() };
+    let Some(text) = elf.section(".text") else { return Vec::new() };
+    let mut functions = functions_at(&elf, &offsets.iter().map(|offset| text.address_of(*offset)).collect());
+    functions.retain(|function| GO_LOCK_WAITS.iter().any(|name| function.name.contains(name)));
+    offsets.iter().copied().filter(|offset| symbol_name(&functions, text.address_of(*offset)).is_some()).collect()
 }
 
 /// False for a stripped file.

@@ -289,6 +289,11 @@ impl Plan {
         if keeps_sessions && client + nodes >= clients {
             return Role::Reader;
         }
+        // Transactions that write pile up behind a held commit, and then no client would be left to read its partial state.
+        let needs_readers = self.workload.has_transactions() && self.nemesis.contains(&FaultKind::Hold);
+        if needs_readers && clients >= 4 && Role::of(client, clients, nodes) == Role::Reader {
+            return Role::Reader;
+        }
         self.workload.role(client, clients, nodes)
     }
 

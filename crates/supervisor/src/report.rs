@@ -103,9 +103,9 @@ pub enum HoldCause {
 pub struct BlockedThread {
     /// The name of its host.
     pub host: String,
-    /// Its id in the run.
-    pub thread: i32,
-    /// When it started to wait.
+    /// Its id in the run; `None` for a goroutine.
+    pub thread: Option<i32>,
+    /// When it started to wait. For a goroutine, it is when the host was stopped, and the wait may have been short.
     pub from: Time,
     /// The innermost first.
     pub stack: Vec<SourceFrame>,

@@ -138,8 +138,11 @@ impl Journey<'_> {
             let meets_fault = faults.iter().any(|fault| (event.time..=until_ns).contains(&fault.started_at));
             (overlaps || meets_fault) && event.nodes().any(|node| nodes.contains(&node))
         };
-        let mut events =
-            Vec::from_iter(self.tracer.events.list.iter().filter(is_relevant_hold).take(MAX_OF_OTHER_KINDS));
+        let mut events = Vec::from_iter(self.tracer.events.list.iter().filter(is_relevant_hold));
+        // A sample of many random holds would point at the wrong code.
+        if events.len() > MAX_OF_OTHER_KINDS {
+            events.clear();
+        }
         let during = self.writes_during_operation();
         events.extend(&during[during.len().saturating_sub(MAX_OF_OTHER_KINDS)..]);
         let writes = self.first_writes();

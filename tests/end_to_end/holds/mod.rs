@@ -1,5 +1,7 @@
 //! Holds and coverage in programs without instrumentation.
 
+mod explanations;
+
 use std::fs;
 use std::process::Command;
 
@@ -53,13 +55,24 @@ fn a_race_without_a_system_call_is_found_and_named_and_repeats() {
 }
 
 #[test]
-fn shrinking_finds_the_place_of_the_race() {
+fn a_thread_that_spins_ends_the_holds() {
     let Some(server) = Server::build(&[]) else { return };
+    // Otherwise nearly all requests would time out.
+    let run = server.test(&format!("--set defect=spinlock --nemesis hold:lock=2s {ALWAYS}"));
+    run.output.expect_code(0);
+    assert!(run.read("holds.log").contains(" in respond (server+0x"));
+}
+
+#[test]
+fn shrinking_finds_the_place_of_the_race() {
+    let Some(server) = Server::build(&["-g"]) else { return };
     let run = server.test(&format!("--set defect=race --nemesis hold:lock=60ms {ALWAYS} --count 60 --threads 1"));
     let folder = fs::canonicalize(run.folder()).unwrap().display().to_string();
     let output = run_rashomon(&["shrink", &folder, "--allow-commands"]);
     let holds = fs::read_to_string(format!("{folder}-shrunk/holds.log")).unwrap_or_else(|_| panic!("{output}"));
     assert!(holds.lines().all(is_near_race), "{holds}");
+    let remarks = read_json(format!("{folder}-shrunk/verdict.json").as_ref())["remarks"].to_string();
+    assert!(remarks.contains("append_value (server.c:") && remarks.contains("`append "), "{remarks}");
 }
 
 #[test]

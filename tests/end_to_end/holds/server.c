@@ -61,13 +61,21 @@ VISIBLE void respond(int connection, const char *request) {
     dprintf(connection, "HTTP/1.1 200 OK\r\nContent-Length: %ld\r\n\r\n%s", end - body, body);
 }
 
+static volatile int is_locked;
+
+static void acquire_spinlock(void) {
+    while (__sync_lock_test_and_set(&is_locked, 1)) __builtin_ia32_pause();
+}
+
 static void *serve(void *argument) {
     int connection = (long)argument;
     FILE *input = fdopen(connection, "r");
     char request[256], header[256];
     while (fgets(request, sizeof request, input)) {
         while (fgets(header, sizeof header, input) && header[0] != '\r') {}
+        if (has("spinlock")) acquire_spinlock();
         respond(connection, request);
+        is_locked = 0;
     }
     fclose(input);
     return NULL;

@@ -42,6 +42,7 @@ impl NewValues {
             }
             Call::Transfer { amount, .. } => *amount = 1,
             Call::Increment { .. } => {}
+            Call::Delete { .. } if self.keeps_deletes => {}
             _ => return None,
         }
         Some(call)
@@ -95,11 +96,25 @@ impl<'a> Repeater<'a> {
             workload.liveness.complete(&request, &outcome, recorder.now());
             return Ok(outcome.returned().is_some());
         }
-        if let Call::Write { key, .. } = call {
+        if let Call::Write { key, .. } | Call::Delete { key } = call {
             // Otherwise the write could hide that the value before it was lost.
             workload.operation(process, client, &Call::Read { key: key.clone() }, timeout, false).await?;
         }
         let Some(write) = self.values.renew(call) else { return Ok(false) };
         Ok(workload.operation(process, client, &write, timeout, false).await?.returned().is_some())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Otherwise a run whose deletes time out is `unknown`, whether they hang or not.
+    #[test]
+    fn a_delete_is_repeated_during_the_workload() {
+        let delete = Call::Delete { key: "d0".into() };
+        let [mut during, mut after] = [NewValues::DURING_WORKLOAD, NewValues::AFTER_FINAL_READS];
+        assert_eq!(after.renew(&delete), None);
+        assert_eq!(during.renew(&delete), Some(delete));
     }
 }

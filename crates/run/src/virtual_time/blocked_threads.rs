@@ -16,13 +16,16 @@ pub(super) fn remark(threads: &[BlockedThread], verdict: &VerdictFile) -> Option
     threads.sort_by_key(|thread| (&thread.host, &thread.stack, thread.from));
     let mut groups = Vec::from_iter(threads.chunk_by(|one, other| one.host == other.host && one.stack == other.stack));
     // The threads of a deadlock come before those that queue up behind them.
-    groups.sort_by_key(|group| group[0].from);
+    groups.sort_by_key(|group| (group[0].from, group.len()));
     let lines = Vec::from_iter(groups.into_iter().take(MAX_STACKS).map(describe));
     (!lines.is_empty()).then(|| Remark { title: TITLE.into(), text: lines.join("\n"), source: None })
 }
 
 fn describe(group: &[&BlockedThread]) -> String {
     let BlockedThread { host, thread, from, stack } = group[0];
+    let Some(thread) = thread else {
+        return format!("At {from}, {} on {host} waited {}.", counted(group.len(), "goroutine"), describe_stack(stack));
+    };
     let line = format!("Since {from}, thread {thread} on {host} waits {}.", describe_stack(stack));
     match group.len() - 1 {
         0 => line,

@@ -119,7 +119,9 @@ impl Budget {
     }
 
     fn has_few_new_pairs(&mut self, plan: &PlanFeatures) -> bool {
-        plan.configuration.as_ref().is_some_and(|configuration| !self.pairs.is_best(configuration))
+        // Every other run is exempt. The smallest thresholds have no new pairs after one run, but they need many.
+        let is_exempt = self.pairs.runs().is_multiple_of(2);
+        !is_exempt && plan.configuration.as_ref().is_some_and(|configuration| !self.pairs.is_best(configuration))
     }
 
     /// Whether the plan costs too much for the time that the search has had.

@@ -13,6 +13,7 @@ pub(super) type Configuration = Vec<String>;
 pub(super) struct PairCoverage {
     covered: BTreeSet<(String, String)>,
     candidates: VecDeque<Configuration>,
+    runs: u64,
 }
 
 impl PairCoverage {
@@ -26,6 +27,11 @@ impl PairCoverage {
 
     pub(super) fn add_run(&mut self, configuration: &Configuration) {
         self.covered.extend(pairs(configuration));
+        self.runs += 1;
+    }
+
+    pub(super) fn runs(&self) -> u64 {
+        self.runs
     }
 
     fn new_pairs(&self, configuration: &Configuration) -> usize {

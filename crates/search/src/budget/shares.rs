@@ -4,14 +4,15 @@
 //! seeds only because they are cheap, so a seed counts once for each of its servers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use crate::scenarios::AIMED_CRASHES;
 
 /// Aimed crashes of a single server get at least this share for their first runs, and less afterwards to make up for it.
 /// A server has few sites that change files, so these runs find most of their bugs early.
 const BOOSTED_SHARE: f64 = 0.65;
-/// Until the runs have taken this long, the normal shares apply. Otherwise a very short search would hardly test a cluster.
-const SECONDS_BEFORE_BOOST: f64 = 60.0;
+/// Before and after the runs have taken this long, the normal shares apply. Otherwise a short search would hardly test a cluster.
+const BOOST_SECONDS: Range<f64> = 60.0..180.0;
 /// The boost has one run for this many sites that the servers have reached.
 const SITES_PER_RUN: u64 = 3;
 /// Files with random names add sites without end.
@@ -71,7 +72,7 @@ impl TimeShares {
         let Some(own) = self.classes.get(class) else { return false };
         let all_seconds: f64 = self.classes.values().map(|usage| self.expected_seconds(usage)).sum();
         if let Some((boosted, usage)) = self.boosted_class()
-            && self.total_seconds() >= SECONDS_BEFORE_BOOST
+            && BOOST_SECONDS.contains(&self.total_seconds())
             && self.expected_seconds(usage) < BOOSTED_SHARE * all_seconds
         {
             return class != boosted;

@@ -31,7 +31,7 @@ pub(super) const HELD_CRASHES: Scenario = Scenario::new(
     |draft| match draft.servers {
         _ if !draft.is_in_virtual_time() => 0,
         1 => 14,
-        _ => 10,
+        _ => 18,
     },
     |draft| repeat(draft, held_crash),
 )

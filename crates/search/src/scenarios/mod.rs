@@ -45,7 +45,7 @@ pub(crate) const TIMED: Scenario = Scenario::new(
         // There it also aims faults at rare events inside the servers.
         _ if draft.is_in_process() => 90,
         1 => 25,
-        _ => 15,
+        _ => 10,
     },
     |_| {},
 )

@@ -110,6 +110,11 @@ int main(int count, char **words) {
         pthread_create(&thread, NULL, set_later, NULL);
         while (!is_set) epoll_wait(epoll, &event, 1, 0);
         print_with_time(0);
+    } else if (!strcmp(words[1], "ring")) {
+        pthread_t thread;
+        pthread_create(&thread, NULL, set_later, NULL);
+        for (volatile unsigned char position = 0; !is_set; position++) {}
+        print_with_time(0);
     } else if (!strcmp(words[1], "work-forever")) {
         for (volatile unsigned long count = 1; count != 0; count++) {}
     } else {

@@ -116,6 +116,15 @@ fn a_loop_that_polls_ends_in_the_next_run() {
 }
 
 #[test]
+fn an_idle_loop_with_long_laps_gets_a_trap() {
+    let Some(mut build) = Build::new() else { return };
+    let ending = build.run("ring").0.ending;
+    let Ending::NewSpinLoop { site, .. } = ending else { panic!("{ending}") };
+    build.options.spin_loops.push(site);
+    build.expect_same_success_twice("ring");
+}
+
+#[test]
 fn long_work_is_not_a_spin_loop() {
     let Some(mut build) = Build::new() else { return };
     build.options.spin_limit = Duration::from_secs(4);

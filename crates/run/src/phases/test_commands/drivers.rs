@@ -14,8 +14,8 @@ use super::Tests;
 
 /// In virtual time, a program may take no time at all.
 const MIN_PAUSE_MS: u64 = 10;
-/// The rest of a response may be delayed by this many holds in a row.
-const HOLDS_PER_RESPONSE: u32 = 2;
+/// The rest of a response may be delayed by this many holds in a row. A node saves up several, and new code gets further ones.
+const HOLDS_PER_RESPONSE: u32 = 12;
 
 /// The faults that have begun so far.
 enum PastFaults {

@@ -13,8 +13,8 @@ use crate::scenarios::{Scenario, TIMED};
 const FIRST_WORKLOAD_PERCENT: u32 = 35;
 /// The share of the settings that a run changes. Some bugs need several changes at once, and others need none.
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
-/// The same for rounds. They mostly test elections, and those are in the default configuration, too.
-const CHANGED_PERCENTS_WITH_ROUNDS: [u32; 4] = [0, 0, 30, 60];
+/// The same for rounds, which mostly test elections, and for races with background work. Both matter most in the default modes.
+const LOW_CHANGED_PERCENTS: [u32; 4] = [0, 0, 30, 60];
 /// The same for races. Each value is then about equally likely, so that few runs cover all pairs of values.
 const CHANGED_PERCENTS_FOR_RACES: [u32; 1] = [60];
 /// The same for a scenario that is about files.
@@ -27,6 +27,8 @@ const AGED_VALUE_BYTES: u64 = 1_000;
 /// The share of the runs in which all thresholds are as small as is safe. Rounds send too few requests to reach larger ones.
 const SMALL_PERCENT: u32 = 10;
 const SMALL_PERCENT_WITH_ROUNDS: u32 = 40;
+/// Requests can only race with background work that happens within a few seconds.
+const SMALL_PERCENT_FOR_RACES: u32 = 50;
 
 /// The workloads that the system promises to pass with the settings of the user.
 pub(super) fn shuffled_workloads(options: &TestOptions, rng: &mut Rng) -> Result<Vec<WorkloadRef>, PlanError> {
@@ -58,16 +60,20 @@ pub(super) fn with_safe_settings(
 ) -> TestOptions {
     let configuration = options.system.abilities().configuration;
     let is_about_elections = scenario.timing.is_none() && !scenario.is_about_files;
+    let is_about_races = scenario.timing.is_some_and(|timing| timing.is_about_races);
+    let are_all_small = stream(seed, "thresholds").chance(match scenario.timing {
+        None => SMALL_PERCENT_WITH_ROUNDS,
+        Some(_) if is_about_races => SMALL_PERCENT_FOR_RACES,
+        Some(_) => SMALL_PERCENT,
+    });
     let percents: &[u32] = match scenario.timing {
         _ if scenario.is_about_files => &CHANGED_PERCENTS_FOR_FILES,
-        None => &CHANGED_PERCENTS_WITH_ROUNDS,
-        Some(timing) if timing.is_about_races => &CHANGED_PERCENTS_FOR_RACES,
+        None => &LOW_CHANGED_PERCENTS,
+        Some(_) if is_about_races && are_all_small => &LOW_CHANGED_PERCENTS,
+        Some(_) if is_about_races => &CHANGED_PERCENTS_FOR_RACES,
         Some(_) => &CHANGED_PERCENTS,
     };
     let percent = stream(seed, "settings").pick(percents);
-    let has_rounds = scenario.timing.is_none();
-    let are_all_small =
-        stream(seed, "thresholds").chance(if has_rounds { SMALL_PERCENT_WITH_ROUNDS } else { SMALL_PERCENT });
     let mut settings = options.settings.clone();
     for setting in configuration.settings() {
         let name = &setting.name;
@@ -83,6 +89,11 @@ pub(super) fn with_safe_settings(
             let min_bytes = LARGE_VALUE_BYTES * values_per_read(workload).unwrap_or(1);
             settings.set(name, safe_size(&setting, min_bytes));
         } else if are_all_small && let Some(smallest) = smallest_value(&setting) {
+            settings.set(name, smallest);
+        } else if are_all_small
+            && is_about_races
+            && let Some(smallest) = smallest_enabling_value(&setting)
+        {
             settings.set(name, smallest);
         } else if rng.chance(percent) {
             settings.set(name, &setting.safe[rng.below(setting.safe.len())]);
@@ -121,7 +132,21 @@ fn safe_size(setting: &Setting, min_bytes: u64) -> &str {
 
 /// `None` unless the setting is a number or a duration, and has a safe value below its default.
 fn smallest_value(setting: &Setting) -> Option<&str> {
-    let amount = |value: &str| value.parse::<u128>().ok().or_else(|| Some(parse_duration(value).ok()?.as_micros()));
-    let (min, value) = setting.safe.iter().filter_map(|value| Some((amount(value)?, value))).min()?;
+    let (min, value) = min_safe_amount(setting)?;
     (min < amount(&setting.default)?).then_some(value)
+}
+
+/// `None` unless the default is 0, which mostly turns a feature off, such as a periodic checkpoint.
+fn smallest_enabling_value(setting: &Setting) -> Option<&str> {
+    let (_, value) = min_safe_amount(setting)?;
+    (setting.name != VALUE_BYTES && amount(&setting.default)? == 0).then_some(value)
+}
+
+fn min_safe_amount(setting: &Setting) -> Option<(u128, &str)> {
+    setting.safe.iter().filter_map(|value| Some((amount(value)?, value.as_str()))).min()
+}
+
+/// A number, or a duration in microseconds.
+fn amount(value: &str) -> Option<u128> {
+    value.parse().ok().or_else(|| Some(parse_duration(value).ok()?.as_micros()))
 }

@@ -7,6 +7,7 @@ use rashomon_nemesis::{
 };
 use rashomon_plan::{FaultTarget, FaultTrigger, Plan, PlanError, Sizes, TestOptions};
 
+use super::plan_without_faults;
 use crate::random_plan::timed_faults::{random_aim, random_subset};
 
 /// How often faults are chosen again if they conflict with each other or with the options of the user.
@@ -25,7 +26,9 @@ pub(super) fn plan_with_faults(
     rng: &mut Rng,
 ) -> Result<Plan, PlanError> {
     let is_fixed = options.faults.schedule_file.is_some() || options.nemesis.as_deref().unwrap_or(all).is_empty();
-    let random = (0..if is_fixed { 0 } else { ATTEMPTS }).find_map(|_| {
+    // If the other options are impossible, no choice of faults helps.
+    let attempts = if is_fixed || plan_without_faults(options, seed).is_err() { 0 } else { ATTEMPTS };
+    let random = (0..attempts).find_map(|_| {
         let time_limit_ms = options.time_limit_ms.or(Some(sizes.time_limit_ms));
         let chosen = with_random_faults(TestOptions { time_limit_ms, ..options.clone() }, all, rng);
         let plan = chosen.plan_with(seed, |defaults| random_aim(random_times(defaults, rng), rng)).ok()?;

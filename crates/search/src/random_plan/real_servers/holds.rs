@@ -14,6 +14,8 @@ const THROUGHOUT_PERCENT: u32 = 20;
 const PERIODS: u64 = 4;
 /// The holds per response in a race run, and the longest one in microseconds. Many holds must be short, or few requests would finish.
 const DENSITIES: [(u8, u32); 6] = [(1, 50_000), (2, 26_000), (2, 26_000), (4, 13_000), (8, 13_000), (12, 4_000)];
+/// Few threads share these holds. With more of them, a flush or a checkpoint would hardly ever finish.
+const DENSITIES_OF_BACKGROUND_WORK: [(u8, u32); 3] = [(0, 26_000), (1, 26_000), (2, 50_000)];
 const THREAD_CLASSES: [ThreadClass; 3] = [ThreadClass::All, ThreadClass::Request, ThreadClass::Background];
 /// The share of the runs with holds, but without crashes, that get several cores in any case. With those, some programs spin instead of waiting.
 const MANY_CORES_PERCENT: u32 = 70;
@@ -22,10 +24,10 @@ const READ_TIMEOUTS_MS: [Option<u64>; 6] = [None, None, None, None, Some(2), Som
 /// A node may be idle or down, and a crash must still happen.
 const MAX_WAIT_MS: u64 = 1500;
 
-/// Locks are few, and they are where threads meet.
+/// Locks are few, and they are where threads meet. Aimed crashes and the relay cover the file operations.
 const SITES_AT_CRASHES_IN_CLUSTERS: &[HoldSites] = {
-    use HoldSites::{Block, File, Lock};
-    &[File, Lock, Lock, Lock, Lock, Block]
+    use HoldSites::{Block, Lock};
+    &[Lock, Lock, Lock, Lock, Lock, Block]
 };
 /// No other node can replace what the files have lost.
 const SITES_AT_CRASHES_OF_ONE_NODE: &[HoldSites] = {
@@ -35,6 +37,11 @@ const SITES_AT_CRASHES_OF_ONE_NODE: &[HoldSites] = {
 const SITES_THROUGHOUT: &[HoldSites] = {
     use HoldSites::{Block, Call, Clock, Function, Lock};
     &[Lock, Lock, Lock, Lock, Lock, Lock, Block, Block, Call, Call, Call, Call, Function, Clock]
+};
+/// It mostly changes files, and its calls are far fewer than its locks.
+const SITES_OF_BACKGROUND_WORK: &[HoldSites] = {
+    use HoldSites::{Block, Call, Lock};
+    &[Lock, Lock, Lock, Block, Call, Call, Call, Call]
 };
 
 /// May let the kills and power losses wait for a hold.
@@ -72,6 +79,10 @@ fn hold_throughout(plan: &mut Plan, is_dense: bool, rng: &mut Rng) {
         if is_dense {
             (hold.options.per_response, hold.options.max_us) = rng.pick(&DENSITIES);
             hold.options.threads = rng.pick(&THREAD_CLASSES);
+            if hold.options.threads == ThreadClass::Background {
+                hold.options.sites = rng.pick(SITES_OF_BACKGROUND_WORK);
+                (hold.options.per_response, hold.options.max_us) = rng.pick(&DENSITIES_OF_BACKGROUND_WORK);
+            }
         }
         plan.schedule.entries.push(ScheduledFault::new(period * period_ms, period_ms, Fault::Hold(hold)));
     }

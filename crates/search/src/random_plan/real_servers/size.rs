@@ -17,6 +17,8 @@ const RATE: u32 = 50;
 const LOW_RATE: u32 = 20;
 /// Other requests must arrive while a thread is held. But some background work needs idle time between them.
 const RATES_OF_RACES: [u32; 4] = [70, 130, 300, 600];
+/// Clients wait for held threads much of the time, so the planned rate may be a multiple of the default.
+const MAX_RATE_FACTOR_OF_RACES: u32 = 3;
 const MIN_TIME_OF_RACES_MS: u64 = 1_500;
 const REQUESTS_OF_RACES: [u64; 3] = [400, 600, 1_000];
 /// A system with a low rate gets fewer requests, because its heartbeats and timers cost CPU time.
@@ -87,8 +89,11 @@ pub(super) fn low_rate(sizes: &Sizes) -> u32 {
 }
 
 pub(super) fn random_rate(sizes: &Sizes, nodes: u16, timing: Timing, rng: &mut Rng) -> u32 {
+    if timing.is_about_races {
+        let max_rate = limited(u32::MAX, sizes).saturating_mul(MAX_RATE_FACTOR_OF_RACES);
+        return rng.pick(&RATES_OF_RACES).min(max_rate);
+    }
     let rate = match nodes {
-        _ if timing.is_about_races => rng.pick(&RATES_OF_RACES),
         _ if !timing.allows_low_rate => RATE,
         1 => RATE,
         _ => rng.pick(&[LOW_RATE, RATE]),

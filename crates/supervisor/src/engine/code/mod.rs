@@ -1,10 +1,12 @@
 //! The machine code of unmodified programs: where it comes from, [`traps`] and [`probes`] in it, and [`stepping`] through it.
 
 mod crash_site;
+mod goroutines;
 mod loading;
 mod mappings;
 mod probes;
 mod programs;
+mod python_stack;
 mod stack;
 mod stepping;
 mod traps;

@@ -6,12 +6,15 @@ use std::os::unix::fs::FileExt;
 
 use nix::unistd::Pid;
 use rashomon_binary::{Caller, FrameRegisters, SourceFrame, UnwindTable};
-use rashomon_binary::{is_c_runtime_file, is_go_program, source_frames};
+use rashomon_binary::{go_lock_waits, is_c_runtime_file, is_go_program, is_python, source_frames};
 
+use super::goroutines::parked_goroutines;
 use super::mappings::CodeMapping;
+use super::python_stack::python_frames;
 use crate::sys::Tracee;
 
 const MAX_DEPTH: usize = 32;
+const MAX_GOROUTINES: usize = 2_000;
 /// How far the stack is searched for a return address, if a function has no unwind table.
 const MAX_SCANNED_WORDS: u64 = 256;
 const WORD_BYTES: u64 = 8;
@@ -22,9 +25,12 @@ pub(in crate::engine) struct StackReader {
     files: Vec<StackFile>,
 }
 
+#[derive(Default)]
 pub(in crate::engine) struct CallStack {
     /// The innermost first.
     frames: Vec<Location>,
+    /// The Python functions that have called those.
+    python_frames: Vec<SourceFrame>,
     /// Whether the innermost function has an unwind table. Go and the code of a JIT compiler have none.
     pub(super) starts_in_native_code: bool,
     pub(in crate::engine) starts_in_go: bool,
@@ -50,16 +56,52 @@ impl StackReader {
     pub(in crate::engine) fn read(&mut self, thread: Pid) -> Option<CallStack> {
         let registers = Tracee(thread).registers().ok()?;
         let memory = File::open(format!("/proc/{thread}/mem")).ok()?;
-        let mappings = CodeMapping::all_of(thread);
-        let mut stack = CallStack { frames: Vec::new(), starts_in_native_code: false, starts_in_go: false };
-        let mut frame = FrameRegisters { instruction: registers.rip, stack: registers.rsp, base: registers.rbp };
+        let frame = FrameRegisters { instruction: registers.rip, stack: registers.rsp, base: registers.rbp };
+        Some(self.unwind(thread, &memory, &CodeMapping::all_of(thread), frame))
+    }
+
+    /// Like [`Self::read`], but Python functions replace those of their interpreter.
+    pub(in crate::engine) fn read_with_python(&mut self, thread: Pid) -> Option<CallStack> {
+        let mut stack = self.read(thread)?;
+        let is_in_interpreter = |(file, _): &Location| is_python(&self.files[*file].mapping.file_name());
+        if let Some(depth) = stack.frames.iter().position(is_in_interpreter)
+            && let Some(frames) = python_frames(thread)
+        {
+            stack.frames.truncate(depth);
+            stack.python_frames = frames;
+        }
+        Some(stack)
+    }
+
+    /// The stacks of the parked goroutines; empty for a program in another language.
+    pub(in crate::engine) fn read_goroutines(&mut self, process: Pid) -> Vec<CallStack> {
+        if !File::open(format!("/proc/{process}/exe")).is_ok_and(|file| is_go_program(&file)) {
+            return Vec::new();
+        }
+        let Ok(memory) = File::open(format!("/proc/{process}/mem")) else { return Vec::new() };
+        let mappings = CodeMapping::all_of(process);
+        let goroutines = parked_goroutines(process).into_iter().take(MAX_GOROUTINES);
+        goroutines.map(|frame| self.unwind(process, &memory, &mappings, frame)).collect()
+    }
+
+    /// Returns a test for the stacks so far: whether a goroutine waits for a mutex, or to send on a channel.
+    pub(in crate::engine) fn go_lock_test(&self) -> impl Fn(&CallStack) -> bool + use<> {
+        let mut waits = BTreeSet::new();
+        for (index, StackFile { file, offsets, .. }) in self.files.iter().enumerate().filter(|(_, file)| file.is_go) {
+            waits.extend(go_lock_waits(file, offsets).into_iter().map(|offset| (index, offset)));
+        }
+        move |stack| stack.frames.iter().any(|location| waits.contains(location))
+    }
+
+    fn unwind(&mut self, thread: Pid, memory: &File, mappings: &[CodeMapping], mut frame: FrameRegisters) -> CallStack {
+        let mut stack = CallStack::default();
         for depth in 0..MAX_DEPTH {
             // After a call that never returns, the return address may be in the next function.
             let address = frame.instruction.saturating_sub(u64::from(depth > 0));
-            let location = self.locate(thread, &mappings, address);
+            let location = self.locate(thread, mappings, address);
             stack.frames.extend(location);
             let in_table = location.and_then(|(index, offset)| {
-                self.files[index].table.as_ref()?.caller(offset, frame, |address| read_word(&memory, address))
+                self.files[index].table.as_ref()?.caller(offset, frame, |address| read_word(memory, address))
             });
             let is_go = in_table.is_none() && location.is_some_and(|(index, _)| self.files[index].is_go);
             if depth == 0 {
@@ -68,13 +110,13 @@ impl StackReader {
             }
             let caller = match in_table {
                 Some(caller) => caller,
-                None if is_go => follow_frame_pointer(&memory, frame).map_or(Caller::EndOfStack, Caller::Frame),
-                None => guess_caller(&memory, &mappings, frame),
+                None if is_go => follow_frame_pointer(memory, frame).map_or(Caller::EndOfStack, Caller::Frame),
+                None => guess_caller(memory, mappings, frame),
             };
             let Caller::Frame(caller) = caller else { break };
             frame = caller;
         }
-        Some(stack)
+        stack
     }
 
     fn locate(&mut self, thread: Pid, mappings: &[CodeMapping], address: u64) -> Option<Location> {
@@ -116,7 +158,8 @@ impl StackReader {
 impl StackNames {
     /// The innermost first.
     pub(in crate::engine) fn own_frames(&self, stack: &CallStack) -> Vec<SourceFrame> {
-        stack.frames.iter().filter_map(|location| self.0.get(location)).flatten().take(MAX_DEPTH).cloned().collect()
+        let native = stack.frames.iter().filter_map(|location| self.0.get(location)).flatten();
+        native.chain(&stack.python_frames).take(MAX_DEPTH).cloned().collect()
     }
 }
 

@@ -1,5 +1,6 @@
 //! Proves that a loop is idle: after a lap, all registers and all memory are as before.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
@@ -30,6 +31,8 @@ pub(super) struct IdleLap {
     /// The instructions up to each state in which the thread can yield; never empty. These states and their order don't
     /// depend on where the search has started.
     pub(super) distances: Vec<usize>,
+    /// The first instruction in the outermost function.
+    pub(super) address: u64,
 }
 
 impl LapSearch {
@@ -64,7 +67,8 @@ impl LapSearch {
             distances.entry((registers.rip, registers)).and_modify(|first| *first = None).or_insert(Some(distance));
         }
         let distances = Vec::from_iter(distances.into_values().flatten());
-        (!distances.is_empty()).then_some(IdleLap { len: self.states.len(), distances })
+        let address = self.states.iter().min_by_key(|state| (Reverse(state.rsp), state.rip))?.rip;
+        (!distances.is_empty()).then_some(IdleLap { len: self.states.len(), distances, address })
     }
 
     fn save_written_pages(&mut self, next: &NextInstruction) -> Option<()> {

@@ -7,7 +7,7 @@
 //!   difference, and the thread yields at once, at an instruction that the seed chooses.
 //! - Other loops count their laps, but make the same [`decisions`] forever. The count has already spoiled the run, so it
 //!   ends with [`Ending::NewSpinLoop`]. The next run has a trap in the loop, and yields after a fixed number of laps.
-//! - So do loops that are [`polling`] with a system call that does not stop.
+//! - So do loops that are [`polling`] with a system call that does not stop, and idle loops with long laps.
 //! - Anything else is real work, and goes on.
 
 mod accesses;
@@ -38,12 +38,17 @@ pub(super) use polling::POLLS;
 const STEPS_PER_MS: usize = 10;
 const MIN_STEPS: usize = 100;
 const MAX_STEPS: usize = 20_000;
+/// An idle loop with more instructions gets a trap, which is cheaper. Its laps may also grow beyond [`MAX_STEPS`]: a worker that
+/// puts each job back into its queue only repeats its state after it has gone around the whole ring buffer.
+const MAX_WATCHED_LAP: usize = 500;
 /// After this time, the decisions of a thread are watched, too.
 const LONG_COMPUTATION: Duration = Duration::from_millis(400);
 /// A thread yields when it has hit traps in loops this often without a system call.
 const LAPS_PER_TURN: u32 = 20;
-/// It first executes up to this many instructions, because it may hold a lock at the trap.
-const MAX_STEPS_AFTER_TRAP: usize = 200;
+/// It first executes some instructions, up to one of these limits, because it may hold a lock at the trap.
+const MAX_STEPS_AFTER_TRAP: [usize; 4] = [20, 20, 50, 200];
+/// A turn in a loop costs far more CPU time than `sched_yield`, so the pauses between the turns grow faster.
+const YIELDS_PER_TURN: u32 = 2;
 
 /// What a thread has done in spin loops since its last system call.
 #[derive(Default)]
@@ -106,6 +111,11 @@ impl Supervisor {
             return Ok(Some(stop));
         }
         let Some(lap) = search.finish() else { return Ok(None) };
+        if lap.len > MAX_WATCHED_LAP
+            && let Some(stop) = self.end_with_new_loop(id, lap.address)
+        {
+            return Ok(Some(stop));
+        }
         self.watchdog.speed_up()?;
         self.spin_state(id)?.idle_lap_len = Some(lap.len);
         // At a fixed instruction, the thread might always hold the lock that another one needs to end the loop.
@@ -143,14 +153,15 @@ impl Supervisor {
         if state.trapped_laps != 0 {
             return self.step_over_trap(id, 1);
         }
-        let steps = 1 + self.random_below(id, MAX_STEPS_AFTER_TRAP)?;
+        let max_steps = MAX_STEPS_AFTER_TRAP[self.random_below(id, MAX_STEPS_AFTER_TRAP.len())?];
+        let steps = 1 + self.random_below(id, max_steps)?;
         Ok(self.step_over_trap(id, steps)?.or(Some(Stop::Spin)))
     }
 
     /// Like `sched_yield`. It also ends the holds that the thread may be waiting for.
     pub(super) fn yield_in_loop(&mut self, id: Pid) -> Result<()> {
         let state = self.spin_state(id)?;
-        state.yields = state.yields.saturating_add(1);
+        state.yields = state.yields.saturating_add(YIELDS_PER_TURN);
         let pause = yield_duration(state.yields);
         let is_idle = state.idle_lap_len.is_some();
         self.release_preempted(self.threads[&id].host);
