@@ -1,6 +1,7 @@
 //! Short, dense runs on few keys, while many threads are preempted. The seed adds maintenance commands, as in other scenarios.
 
 use rashomon_nemesis::FaultKind;
+use rashomon_workloads::REGISTER;
 
 use super::Scenario;
 use super::draft::{Draft, only};
@@ -18,7 +19,9 @@ const DOWN_MS: u64 = 10;
 fn weight(draft: &Draft) -> u32 {
     match draft.servers {
         _ if !draft.allows(FaultKind::Hold) => 0,
-        1 => 70,
+        // The next write to a register hides a lost one, but lists and sets keep the evidence.
+        1 if draft.plan.workload == REGISTER => 40,
+        1 => 85,
         _ => 4,
     }
 }

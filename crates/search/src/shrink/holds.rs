@@ -20,6 +20,9 @@ const PLACE_COUNTS: [usize; 3] = [8, 40, 400];
 const MAX_PERIODS: usize = 4;
 /// The factor on the number of seeds. A race may not show in each run, even with the right places.
 const EFFORT: u64 = 2;
+/// The same once the plan has a script. Its runs are cheap, but each has only one chance.
+const EFFORT_WITH_SCRIPT: u64 = 6;
+const MAX_SINGLE_PLACES: usize = 8;
 
 /// Replaces all faults `hold` by a single one with as few places as possible.
 pub(super) fn fewer_places(plan: &mut Plan, search: &mut Search<'_>) {
@@ -28,12 +31,13 @@ pub(super) fn fewer_places(plan: &mut Plan, search: &mut Search<'_>) {
     }
     let is_random = holds_of(plan).any(|hold| hold.options.places.is_empty());
     let original = plan.clone();
-    search.effort *= EFFORT;
+    let effort = if plan.script.is_some() { EFFORT_WITH_SCRIPT } else { EFFORT };
+    search.effort *= effort;
     let needs_no_holds = is_random && search.replace(plan, without_holds(plan));
     if !needs_no_holds && (!is_random || limit_to_nearest_places(plan, search)) {
         leave_out_places(plan, search);
     }
-    search.effort /= EFFORT;
+    search.effort /= effort;
     if *plan != original {
         search.use_latest_anomalies();
     }
@@ -42,12 +46,20 @@ pub(super) fn fewer_places(plan: &mut Plan, search: &mut Search<'_>) {
 /// Returns whether the plan still fails with the places of one period.
 fn limit_to_nearest_places(plan: &mut Plan, search: &mut Search<'_>) -> bool {
     let periods = periods_with_places(plan, search);
+    let limited_to = |hold: &Hold, places: &[HoldPlace]| {
+        let mut candidate = without_holds(plan);
+        candidate.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, Fault::Hold(hold.clone())));
+        with_places(&candidate, places.to_vec())
+    };
     let mut smaller = Vec::new();
+    if let Some(hold) = periods.first().filter(|_| plan.script.is_some()) {
+        let single_places = hold.options.places.chunks(1).take(MAX_SINGLE_PLACES);
+        smaller.extend(single_places.map(|place| limited_to(hold, place)));
+    }
     for count in PLACE_COUNTS {
-        for mut hold in periods.iter().take(MAX_PERIODS).cloned() {
-            hold.options.places.truncate(count);
-            let mut candidate = without_holds(plan);
-            candidate.schedule.entries.insert(0, ScheduledFault::new(0, plan.time_limit_ms, Fault::Hold(hold)));
+        for hold in periods.iter().take(MAX_PERIODS) {
+            let places = &hold.options.places;
+            let candidate = limited_to(hold, &places[..count.min(places.len())]);
             if !smaller.contains(&candidate) {
                 smaller.push(candidate);
             }

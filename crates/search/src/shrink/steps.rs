@@ -57,6 +57,8 @@ const STEPS: &[(&[Method], Step)] = &[
     (EXACT, leave_out::steps),
     (EXHAUSTIVE, record::use_actual_start_times),
     (EXHAUSTIVE, leave_out::all_but_two_operations),
+    // If the failure was too rare under the full load, it can now get many short runs.
+    (GUIDED, holds::fewer_places),
     // What the remaining operations don't need.
     (GUIDED, leave_out::idle_clients),
     (EXHAUSTIVE, leave_out::readers),

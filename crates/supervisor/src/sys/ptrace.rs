@@ -39,7 +39,7 @@ pub(crate) struct Registers {
     pub(crate) rcx: u64,
     pub(crate) rdx: u64,
     rsi: u64,
-    rdi: u64,
+    pub(crate) rdi: u64,
     /// The number of the system call that the thread is in, or [`Self::NO_CALL`].
     pub(crate) orig_rax: u64,
     pub(crate) rip: u64,

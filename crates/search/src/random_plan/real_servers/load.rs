@@ -26,7 +26,9 @@ const KEYS_OF_RACES: [u16; 5] = [1, 1, 2, 2, 4];
 const CALLS_PER_KEY_OF_RACES: [u32; 4] = [6, 12, 20, 40];
 /// Each step of a transaction counts as a call. Readers must still use the keys of a commit when it is held.
 const STEPS_PER_KEY_OF_RACES: [u32; 4] = [20, 60, 150, 150];
-const LOCKSTEP_PERCENT_OF_RACES: u32 = 65;
+const LOCKSTEP_PERCENT_OF_RACES: u32 = 70;
+/// In lockstep, the reads are over before a commit makes its writes visible.
+const LOCKSTEP_PERCENT_OF_TRANSACTION_RACES: u32 = 25;
 
 /// How hard the clients of a run work.
 #[derive(Default)]
@@ -74,14 +76,17 @@ impl Load {
     }
 
     fn of_races(options: &TestOptions, workload: WorkloadRef, rng: &mut Rng) -> Self {
-        let (min_keys, calls_per_key) =
-            if workload.has_transactions() { (2, STEPS_PER_KEY_OF_RACES) } else { (1, CALLS_PER_KEY_OF_RACES) };
+        let (min_keys, calls_per_key, lockstep_percent) = if workload.has_transactions() {
+            (2, STEPS_PER_KEY_OF_RACES, LOCKSTEP_PERCENT_OF_TRANSACTION_RACES)
+        } else {
+            (1, CALLS_PER_KEY_OF_RACES, LOCKSTEP_PERCENT_OF_RACES)
+        };
         let nodes = options.nodes.unwrap_or(1);
         Self {
             burst_requests: None,
             clients: allows_crowd(workload).then(|| rng.pick(&CLIENTS_OF_RACES).max(2 * nodes)),
             max_keys: Some(rng.pick(&KEYS_OF_RACES).max(min_keys)),
-            lockstep: rng.chance(LOCKSTEP_PERCENT_OF_RACES),
+            lockstep: rng.chance(lockstep_percent),
             max_calls_per_key: Some(rng.pick(&calls_per_key)),
         }
     }

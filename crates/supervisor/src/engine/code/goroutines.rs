@@ -7,12 +7,12 @@ use std::ops::Range;
 use nix::unistd::Pid;
 use rashomon_binary::FrameRegisters;
 
-use crate::engine::memory::{Memory, Ptr};
+use crate::engine::memory::{MAX_BYTES, Memory, Ptr};
 use crate::engine::procfs;
 
 /// Go maps its heap in multiples of this size.
 const CHUNK_BYTES: u64 = 4 << 20;
-const MAX_CHUNKS: usize = 64;
+const MAX_SCANNED_BYTES: usize = 256 << 20;
 
 // The indexes of words in `runtime.g`.
 const STACK_START: usize = 0;
@@ -26,10 +26,10 @@ const SAVED_FRAME_POINTER: Range<usize> = 12..14;
 /// The registers with which each goroutine will go on.
 pub(super) fn parked_goroutines(process: Pid) -> Vec<FrameRegisters> {
     let maps = procfs::read(format!("/proc/{process}/maps"));
-    let chunks = maps.lines().filter_map(heap_addresses).flat_map(|heap| heap.step_by(CHUNK_BYTES as usize));
+    let parts = maps.lines().filter_map(heap_addresses).flat_map(|heap| heap.step_by(MAX_BYTES));
     let mut goroutines = Vec::new();
-    for start in chunks.take(MAX_CHUNKS) {
-        let count = CHUNK_BYTES as usize / size_of::<u64>();
+    for start in parts.take(MAX_SCANNED_BYTES / MAX_BYTES) {
+        let count = MAX_BYTES / size_of::<u64>();
         let Ok(words) = Memory(process).read_array::<u64>(Ptr::new(start), count) else { continue };
         for (object, address) in words.windows(SAVED_FRAME_POINTER.end).zip((start..).step_by(size_of::<u64>())) {
             if object[OWN_ADDRESS] == address {

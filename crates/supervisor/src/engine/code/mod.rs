@@ -15,6 +15,7 @@ pub use crash_site::CrashSite;
 pub(super) use loading::{CODE_PROTECTION, LIBRARY_FLAGS, maps_code};
 pub(super) use mappings::site_at;
 pub(super) use programs::{FileIndex, FileSite, LoadedCode, ProgramFile, Programs};
+pub(super) use python_stack::python_frames;
 pub(super) use stack::{CallStack, StackReader};
 pub(super) use stepping::{NextInstruction, register_value};
 pub(super) use traps::{ProcessTraps, TrapPurpose, TrapsByFile};

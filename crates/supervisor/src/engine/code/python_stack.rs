@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use nix::unistd::Pid;
 use rashomon_binary::SourceFrame;
 
-use super::mappings::CodeMapping;
 use crate::engine::memory::{Memory, Ptr};
 use crate::sys::Tracee;
 
@@ -71,10 +70,9 @@ const LAYOUTS: [Layout; 5] = [
     Layout { name: "python3.15", thread_id: 176, bytecode: 208, ..PYTHON_3_13 },
 ];
 
-/// The innermost first, without the standard library. `None` for other programs, and for unknown versions.
-pub(super) fn python_frames(thread: Pid) -> Option<Vec<SourceFrame>> {
-    let files = Vec::from_iter(CodeMapping::all_of(thread).iter().map(CodeMapping::file_name));
-    let layout = LAYOUTS.iter().find(|layout| files.iter().any(|file| file.contains(layout.name)))?;
+/// The innermost first, without the standard library. `None` if the file name of the interpreter has no known version.
+pub(in crate::engine) fn python_frames(thread: Pid, file_name: &str, max_frames: usize) -> Option<Vec<SourceFrame>> {
+    let layout = LAYOUTS.iter().find(|layout| file_name.contains(layout.name))?;
     let interpreter = Interpreter { memory: Memory(thread), layout };
     let registers = Tracee(thread).registers().ok()?;
     // The interpreter passes the thread state from function to function, so no symbol is needed to find it.
@@ -83,7 +81,7 @@ pub(super) fn python_frames(thread: Pid) -> Option<Vec<SourceFrame>> {
     let mut tried = BTreeSet::new();
     let candidates = registers.general().into_iter().chain(stack).filter(|word| tried.insert(*word));
     let states = candidates.filter(|state| interpreter.word(*state, layout.thread_id) == Some(registers.fs_base));
-    states.map(|state| interpreter.frames(state)).find(|frames| !frames.is_empty())
+    states.map(|state| interpreter.frames(state, max_frames)).find(|frames| !frames.is_empty())
 }
 
 struct Interpreter<'a> {
@@ -92,10 +90,10 @@ struct Interpreter<'a> {
 }
 
 impl Interpreter<'_> {
-    fn frames(&self, state: u64) -> Vec<SourceFrame> {
+    fn frames(&self, state: u64, max_frames: usize) -> Vec<SourceFrame> {
         let innermost = self.layout.path_to_frame.iter().try_fold(state, |object, offset| self.word(object, *offset));
         let frames = std::iter::successors(innermost, |frame| self.word(*frame, self.layout.caller));
-        frames.take(MAX_DEPTH).filter_map(|frame| self.source_frame(frame)).collect()
+        frames.take(MAX_DEPTH).filter_map(|frame| self.source_frame(frame)).take(max_frames).collect()
     }
 
     fn source_frame(&self, frame: u64) -> Option<SourceFrame> {

@@ -6,7 +6,9 @@ use std::os::unix::fs::FileExt;
 
 use nix::unistd::Pid;
 use rashomon_binary::{Caller, FrameRegisters, SourceFrame, UnwindTable};
-use rashomon_binary::{go_lock_waits, is_c_runtime_file, is_go_program, is_python, source_frames};
+use rashomon_binary::{
+    go_lock_waits, is_c_runtime_file, is_go_program, is_infrastructure_file, is_python, source_frames,
+};
 
 use super::goroutines::parked_goroutines;
 use super::mappings::CodeMapping;
@@ -17,6 +19,8 @@ const MAX_DEPTH: usize = 32;
 const MAX_GOROUTINES: usize = 2_000;
 /// How far the stack is searched for a return address, if a function has no unwind table.
 const MAX_SCANNED_WORDS: u64 = 256;
+/// A Go function checks the size of the stack before it creates its frame.
+const MAX_PROLOGUE_BYTES: u64 = 24;
 const WORD_BYTES: u64 = 8;
 
 /// Reads stacks, and keeps their files open. Looking up names is slow, so it is done later, and once for all stacks.
@@ -63,11 +67,13 @@ impl StackReader {
     /// Like [`Self::read`], but Python functions replace those of their interpreter.
     pub(in crate::engine) fn read_with_python(&mut self, thread: Pid) -> Option<CallStack> {
         let mut stack = self.read(thread)?;
-        let is_in_interpreter = |(file, _): &Location| is_python(&self.files[*file].mapping.file_name());
-        if let Some(depth) = stack.frames.iter().position(is_in_interpreter)
-            && let Some(frames) = python_frames(thread)
+        let file_names = stack.frames.iter().map(|(file, _)| self.files[*file].mapping.file_name());
+        let in_interpreter = file_names.enumerate().find(|(_, name)| is_python(name));
+        if let Some((depth, name)) = in_interpreter
+            && let Some(frames) = python_frames(thread, &name, MAX_DEPTH)
         {
             stack.frames.truncate(depth);
+            stack.frames.retain(|(file, _)| !is_infrastructure_file(&self.files[*file].mapping.path.to_string_lossy()));
             stack.python_frames = frames;
         }
         Some(stack)
@@ -110,7 +116,10 @@ impl StackReader {
             }
             let caller = match in_table {
                 Some(caller) => caller,
-                None if is_go => follow_frame_pointer(memory, frame).map_or(Caller::EndOfStack, Caller::Frame),
+                None if is_go => caller_in_prologue(memory, frame)
+                    .filter(|_| depth == 0)
+                    .or_else(|| follow_frame_pointer(memory, frame))
+                    .map_or(Caller::EndOfStack, Caller::Frame),
                 None => guess_caller(memory, mappings, frame),
             };
             let Caller::Frame(caller) = caller else { break };
@@ -163,7 +172,20 @@ impl StackNames {
     }
 }
 
-/// Skips the direct caller of a function that has no frame, or not yet.
+/// `None` unless the top of the stack is the return address of a direct call that has just led here.
+fn caller_in_prologue(memory: &File, frame: FrameRegisters) -> Option<FrameRegisters> {
+    let instruction = read_word(memory, frame.stack)?;
+    // The last four bytes of the call are the distance to its target.
+    let distance = read_word(memory, instruction.checked_sub(4)?)? as i32;
+    let executed_bytes = frame.instruction.checked_sub(instruction.checked_add_signed(distance.into())?)?;
+    (executed_bytes <= MAX_PROLOGUE_BYTES).then(|| FrameRegisters {
+        instruction,
+        stack: frame.stack + WORD_BYTES,
+        ..frame
+    })
+}
+
+/// Skips the direct caller of a function that has no frame.
 fn follow_frame_pointer(memory: &File, frame: FrameRegisters) -> Option<FrameRegisters> {
     let return_slot = frame.base.checked_add(WORD_BYTES)?;
     let instruction = read_word(memory, return_slot)?;

@@ -5,6 +5,7 @@
 
 mod pace;
 mod probes;
+mod python_locks;
 mod sampler;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,8 @@ use sampler::{Sampler, Visit};
 
 /// A held Python thread keeps the GIL. It only passes it on afterwards if another thread has waited for 5 ms.
 const GIL_SWITCH_US: u64 = 5_500;
+/// The whole process waits for the GIL, so a longer hold only causes timeouts.
+const MAX_GIL_HOLD_US: u64 = 10_000;
 /// If no thread was held during this many responses, the server lacks the chosen class of threads, or runs no code with probes.
 const RESPONSES_BEFORE_FALLBACK: u64 = 20;
 /// The share of the [missed](Visit::Miss) holds that get another place. With all of them, the cost would have no limit.
@@ -51,6 +54,8 @@ pub(super) struct Preempter {
 enum Place {
     Code(FileSite),
     Call(u32),
+    /// A method of a lock, and a hash of the Python functions that call it.
+    PythonLock(FileSite, u32),
 }
 
 impl Preempter {
@@ -66,6 +71,10 @@ impl Preempter {
         self.pace.note_response();
         self.responses += 1;
         self.ignores_class |= !self.has_held && self.responses >= RESPONSES_BEFORE_FALLBACK;
+        // Background work gets few holds, but requests need many.
+        if self.ignores_class && self.options.threads == ThreadClass::Background {
+            self.pace.add(1);
+        }
     }
 
     fn includes_thread(&self, has_read_socket: bool) -> bool {
@@ -165,7 +174,11 @@ impl Supervisor {
     pub(super) fn preempt_in_code(&mut self, id: Pid, site: FileSite) -> bool {
         let can_hold = self.can_preempt(id);
         let host = self.threads[&id].host;
+        let is_python = self.programs.file(site.0).is_python;
         let Some(preempter) = self.preempter(host).filter(|preempter| preempter.watches(site)) else { return false };
+        if is_python && preempter.sites() == HoldSites::Lock {
+            return self.preempt_at_python_lock(id, site);
+        }
         preempter.has_hit_probe = true;
         if !preempter.visit(Place::Code(site), can_hold) {
             return false;
@@ -176,8 +189,7 @@ impl Supervisor {
             Some((name, index)) => HoldPlace::Function { name: name.into(), index: Some(index) },
             None => HoldPlace::Offset(site.1.offset as u32),
         };
-        let extra_us = if file.is_python { GIL_SWITCH_US } else { 0 };
-        self.preempt(id, self.programs.describe(site), Some(place), extra_us);
+        self.preempt(id, self.programs.describe(site), Some(place), is_python);
         true
     }
 
@@ -189,7 +201,7 @@ impl Supervisor {
         let Some(preempter) = self.preempter(call.host) else { return false };
         let aims_at_clock = preempter.sites() == HoldSites::Clock;
         if aims_at_clock && place.is_at_clock {
-            self.preempt(call.thread, place.describe(), None, 0);
+            self.preempt(call.thread, place.describe(), None, false);
             return true;
         }
         let hash = place.hash.0 as u32;
@@ -203,7 +215,7 @@ impl Supervisor {
             }
             return false;
         }
-        self.preempt(call.thread, place.describe(), Some(HoldPlace::Call(hash)), 0);
+        self.preempt(call.thread, place.describe(), Some(HoldPlace::Call(hash)), false);
         true
     }
 
@@ -214,12 +226,13 @@ impl Supervisor {
         is_included && holds.awaited.sites().is_none()
     }
 
-    fn preempt(&mut self, id: Pid, description: String, place: Option<HoldPlace>, extra_us: u64) {
+    fn preempt(&mut self, id: Pid, description: String, place: Option<HoldPlace>, has_gil: bool) {
         let host = self.threads[&id].host;
         let Some(preempter) = self.preempter(host) else { return };
         preempter.held.insert(id);
         preempter.has_held = true;
-        let duration_us = extra_us + preempter.pace.random_duration_us(&mut preempter.rng);
+        let random_us = preempter.pace.random_duration_us(&mut preempter.rng);
+        let duration_us = if has_gil { MAX_GIL_HOLD_US.min(GIL_SWITCH_US + random_us) } else { random_us };
         let cause = HoldCause::Preemption { seed: preempter.options.seed, place };
         let needs_stack = (1..=MAX_PLACES_WITH_STACKS).contains(&preempter.options.places.len());
         self.host_mut(host).holds.count += 1;

@@ -4,6 +4,7 @@ use nix::unistd::Pid;
 use rashomon_binary::Site;
 use rashomon_core::{HoldPlace, HoldSites, Preemption};
 
+use super::python_locks::possible_lock_methods;
 use super::{Place, Preempter};
 use crate::engine::Supervisor;
 use crate::engine::code::{FileSite, ProgramFile};
@@ -45,6 +46,9 @@ impl Supervisor {
 
 /// The result is sorted.
 fn choose_sites(file: &ProgramFile, options: &Preemption) -> Vec<Site> {
+    if file.is_python && options.sites == HoldSites::Lock {
+        return possible_lock_methods(&file.map, options);
+    }
     if !options.places.is_empty() {
         let mut sites =
             Vec::from_iter(options.places.iter().flat_map(|place| sites_at(&file.map, options.sites, place)));

@@ -56,6 +56,11 @@ impl<P: Copy + Ord> Sampler<P> {
         !self.unwatched.contains(&place)
     }
 
+    /// This unvisited place never gets a hold.
+    pub(super) fn ignore(&mut self, place: P) {
+        self.unwatched.insert(place);
+    }
+
     /// Arms a random visited place, if there is one.
     pub(super) fn arm(&mut self, rng: &mut Rng) -> Option<P> {
         self.first_visits /= 2;
