@@ -1,5 +1,7 @@
 //! A failure that is kept as a test.
 
+use rashomon_nemesis::FaultKind;
+
 use crate::{Plan, Rate};
 
 /// On the code that was measured, all runs of a test miss its failure with at most this probability.
@@ -18,8 +20,8 @@ const WIDER_VARIATIONS: [VariationKind; 5] = {
     [LongGaps, NoGaps, FullLoad, ShortGaps, Original]
 };
 const WIDER_ROUNDS: u64 = 3;
-/// The original run and the wider variations come before those whose rate is measured.
-const UNMEASURED_RUNS: u64 = 1 + WIDER_ROUNDS * WIDER_VARIATIONS.len() as u64;
+/// A rebuild moves the window of a race more easily than that of a crash.
+const WIDER_ROUNDS_OF_RACES: u64 = 8;
 
 /// Each edit of a server changes the order of its threads. So one run proves no fix, and a test runs variations of its plan.
 #[derive(Clone, PartialEq, Debug)]
@@ -72,7 +74,7 @@ impl RegressionTest {
     /// The seed of the first run that counts for `reproduced`.
     #[must_use]
     pub fn first_measured_seed(&self) -> u64 {
-        self.first_seed() + UNMEASURED_RUNS
+        self.first_seed() + self.unmeasured_runs()
     }
 
     /// The kinds repeat after [`runs`](Self::runs) seeds, so a test has the same mix with any first seed.
@@ -81,7 +83,9 @@ impl RegressionTest {
         match seed.wrapping_sub(self.first_seed()) % self.runs() {
             _ if self.original_seed == Some(seed) => VariationKind::OriginalRun,
             0 => VariationKind::Original,
-            position @ 1..UNMEASURED_RUNS => WIDER_VARIATIONS[(position - 1) as usize % WIDER_VARIATIONS.len()],
+            position if position < self.unmeasured_runs() => {
+                WIDER_VARIATIONS[(position - 1) as usize % WIDER_VARIATIONS.len()]
+            }
             _ => VariationKind::SavedGaps,
         }
     }
@@ -90,7 +94,7 @@ impl RegressionTest {
     #[must_use]
     pub fn runs(&self) -> u64 {
         let guess = self.reproduced.runs.saturating_mul(RARE_FAILURE_FACTOR).clamp(MIN_RARE_FAILURE_RUNS, MAX_RUNS);
-        UNMEASURED_RUNS + self.reliable_runs().unwrap_or(guess)
+        self.unmeasured_runs() + self.reliable_runs().unwrap_or(guess)
     }
 
     /// Whether the test finds the failure in the measured code with a probability of 99%.
@@ -103,6 +107,13 @@ impl RegressionTest {
     #[must_use]
     pub fn measured_rate(&self) -> Rate {
         if self.is_measured { self.reproduced } else { Rate::default() }
+    }
+
+    /// The original run and the wider variations come before those whose rate is measured.
+    fn unmeasured_runs(&self) -> u64 {
+        let is_race = self.plan.nemesis.contains(&FaultKind::Hold);
+        let rounds = if is_race { WIDER_ROUNDS_OF_RACES } else { WIDER_ROUNDS };
+        1 + rounds * WIDER_VARIATIONS.len() as u64
     }
 
     fn reliable_runs(&self) -> Option<u64> {

@@ -39,6 +39,8 @@ pub struct Options {
     pub has_holds: bool,
     /// Whether they can be held in the machine code of servers.
     pub holds_in_code: bool,
+    /// After this many holds, on all hosts together, no further one begins.
+    pub max_holds: Option<usize>,
     /// Whether they can be held at the system calls that the supervisor otherwise never sees.
     pub stops_at_all_calls: bool,
     /// If set, the run measures which [further blocks](crate::Report::coverage) it reaches.
@@ -69,6 +71,7 @@ impl Options {
             counted_hosts: Vec::new(),
             has_holds: false,
             holds_in_code: false,
+            max_holds: None,
             stops_at_all_calls: false,
             coverage: None,
             dependencies: Vec::new(),

@@ -137,8 +137,9 @@ pub enum Ending {
     /// A thread needs something that is not simulated, such as `the system call msgrcv`.
     Unsupported { thread: String, what: String },
     /// A thread has computed for this many seconds without a system call.
-    /// During a hold on its host, it may wait for a spinlock of the held thread.
-    Spinning { thread: String, seconds: u64, is_during_hold: bool },
+    /// During a hold on its host, it may wait for a spinlock of the held thread. Then start the run again, with
+    /// `earlier_holds` as [`Options::max_holds`](crate::Options::max_holds).
+    Spinning { thread: String, seconds: u64, earlier_holds: Option<usize> },
     /// A thread waits in a loop that counts its laps. Start the run again, with the site in
     /// [`Options::spin_loops`](crate::Options::spin_loops).
     NewSpinLoop { thread: String, site: CodeSite },
@@ -163,8 +164,8 @@ impl fmt::Display for Ending {
             Self::Unsupported { thread, what } => {
                 write!(f, "{thread} used {what}, which virtual time does not support")
             }
-            Self::Spinning { thread, seconds, is_during_hold } => {
-                let hint = if *is_during_hold { ", perhaps only because of a held thread" } else { "" };
+            Self::Spinning { thread, seconds, earlier_holds } => {
+                let hint = if earlier_holds.is_some() { ", perhaps only because of a held thread" } else { "" };
                 write!(f, "{thread} computed for {seconds} s without a system call{hint}")
             }
             Self::NewSpinLoop { thread, site } => {

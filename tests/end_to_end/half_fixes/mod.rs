@@ -109,6 +109,10 @@ fn a_lock_that_is_released_too_early_is_no_fix() {
     let holds = fs::read_to_string(project.0.path().join("results/latest/holds.log")).unwrap();
     let places = BTreeSet::from_iter(holds.lines().filter_map(|hold| Some(hold.split_once(" in ")?.1)));
     assert_eq!(places.len(), 1, "{holds}");
+    // Without the saved function, threads are held elsewhere.
+    project.build("-DLOCKING=FULL_FIX -s");
+    project.run_variation(&kept, WITH_SAVED_HOLD).expect_code(0);
+    assert!(project.0.path().join("results/latest/holds.log").exists());
     project.expect_only_full_fix_to_pass("LOCKING");
 }
 

@@ -7,7 +7,7 @@ use rashomon_supervisor::BlockedThread;
 use super::interleaving::describe_stack;
 
 pub(super) const TITLE: &str = "threads that wait for a lock or a condition variable";
-const MAX_STACKS: usize = 8;
+const MAX_STACKS: usize = 12;
 
 /// `None` unless the server has stopped to respond. Threads with the same stack share a line.
 pub(super) fn remark(threads: &[BlockedThread], verdict: &VerdictFile) -> Option<Remark> {
@@ -17,7 +17,9 @@ pub(super) fn remark(threads: &[BlockedThread], verdict: &VerdictFile) -> Option
     let mut groups = Vec::from_iter(threads.chunk_by(|one, other| one.host == other.host && one.stack == other.stack));
     // The threads of a deadlock come before those that queue up behind them.
     groups.sort_by_key(|group| (group[0].from, group.len()));
-    let lines = Vec::from_iter(groups.into_iter().take(MAX_STACKS).map(describe));
+    // The oldest ones are idle workers, or belong to processes that were killed before.
+    let too_many = groups.len().saturating_sub(MAX_STACKS);
+    let lines = Vec::from_iter(groups.into_iter().skip(too_many).map(describe));
     (!lines.is_empty()).then(|| Remark { title: TITLE.into(), text: lines.join("\n"), source: None })
 }
 

@@ -15,12 +15,12 @@ use rashomon_trail::writer_of;
 use super::holds::HOLDS_FILE;
 
 pub(super) const TITLE: &str = "interleaving";
-const MAX_PLACES: usize = 4;
+const MAX_PLACES: usize = 8;
 const MAX_FRAMES: usize = 3;
 const MAX_REQUESTS: usize = 3;
 const MAX_REQUEST_CHARS: usize = 60;
 
-/// Shows one hold for each place. `None` unless shrinking has left few places.
+/// Shows one or two holds for each place. `None` unless shrinking has left few places.
 pub(super) fn remark(holds: &[HeldThread], run: &FinishedRun, anomaly: &Anomaly) -> Option<Remark> {
     let mut faults = run.plan.schedule.entries.iter().map(|entry| &entry.fault);
     faults.find(|fault| matches!(fault, Fault::Hold(hold) if !hold.options.places.is_empty()))?;
@@ -34,13 +34,11 @@ pub(super) fn remark(holds: &[HeldThread], run: &FinishedRun, anomaly: &Anomaly)
         return None;
     }
     let witness = Witness::of(run, anomaly);
-    let nearest =
-        by_place.into_values().filter_map(|holds| holds.into_iter().max_by_key(|hold| witness.relevance(hold)));
-    let mut shown = Vec::from_iter(nearest);
+    let mut shown = Vec::from_iter(by_place.values().flat_map(|holds| witness.nearest(holds)));
     shown.sort_by_key(|hold| hold.from);
     let mut lines = Vec::from_iter(shown.iter().map(|hold| describe_hold(hold, &witness.requests_during(hold, run))));
     if shown.len() < holds.len() {
-        lines.push(format!("For each place, this is the hold nearest to the violation. {HOLDS_FILE} lists all holds."));
+        lines.push(format!("These holds are the nearest to the violation. {HOLDS_FILE} lists all holds."));
     }
     Some(Remark { title: TITLE.into(), text: lines.join("\n"), source: None })
 }
@@ -61,6 +59,21 @@ impl<'a> Witness<'a> {
         let operations =
             run.operations().iter().filter(|operation| indexes.contains(&operation.invoke_index)).collect();
         Self { operations, writer }
+    }
+
+    /// The held thread may have served the write, or the read that has shown the violation. So each of them gets its longest hold.
+    fn nearest<'h>(&self, holds: &[&'h HeldThread]) -> Vec<&'h HeldThread> {
+        let longest_within = |operation: &Operation| {
+            let within = holds.iter().copied().filter(|hold| contains(operation, hold));
+            within.max_by_key(|hold| hold.to.micros_since(hold.from))
+        };
+        let last = self.operations.iter().copied().max_by_key(|operation| operation.invoked);
+        let mut nearest = Vec::from_iter(self.writer.into_iter().chain(last).filter_map(longest_within));
+        nearest.dedup();
+        if nearest.is_empty() {
+            nearest.extend(holds.iter().copied().max_by_key(|hold| self.relevance(hold)));
+        }
+        nearest
     }
 
     /// Prefers a long hold during the witness, and otherwise the last one before it.
@@ -87,6 +100,10 @@ impl<'a> Witness<'a> {
 
 fn overlaps(operation: &Operation, hold: &HeldThread) -> bool {
     operation.invoked <= hold.to && hold.from <= operation.completed.unwrap_or(Time::MAX)
+}
+
+fn contains(operation: &Operation, hold: &HeldThread) -> bool {
+    operation.invoked <= hold.from && operation.completed.is_some_and(|completed| hold.to <= completed)
 }
 
 fn describe_hold(hold: &HeldThread, requests: &[&Operation]) -> String {
@@ -120,6 +137,12 @@ fn describe_requests(requests: &[&Operation]) -> String {
 
 /// `in append (kv.c:12), called from serve (http.c:80)`.
 pub(super) fn describe_stack(stack: &[SourceFrame]) -> String {
+    // The offsets in a stripped library must not push out the named functions that have called it.
+    let has_name = |frame: &SourceFrame| !frame.function.contains("+0x");
+    let mut stack = stack.to_vec();
+    if stack.iter().any(has_name) {
+        stack.dedup_by(|caller, callee| !has_name(caller) && !has_name(callee));
+    }
     let frames = Vec::from_iter(stack.iter().take(MAX_FRAMES).map(SourceFrame::to_string));
     format!("in {}", frames.join(", called from "))
 }

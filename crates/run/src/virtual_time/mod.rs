@@ -17,6 +17,7 @@ mod initial_data;
 mod interleaving;
 mod machine;
 mod messages;
+mod missed_places;
 mod probes;
 mod replay;
 mod supervisor;
@@ -76,6 +77,8 @@ pub(crate) struct RunOptions {
     pub(crate) coverage: Option<Arc<Coverage>>,
     /// Whether such holds happen at system calls instead, which needs no breakpoints.
     pub(crate) skips_holds_in_code: bool,
+    /// Ends the holds before the one that has made another thread spin.
+    pub(crate) max_holds: Option<usize>,
     /// Whether this run replaces one with more breakpoints, which the verdict must say.
     pub(crate) has_failed_with_probes: bool,
 }
@@ -113,7 +116,11 @@ pub(crate) fn simulate(
     options: &RunOptions,
     folder: &RunFolder,
 ) -> Result<VirtualRun> {
-    simulate_from(&DataSource::of(children, plan)?, children, plan, options, folder)
+    let data = DataSource::of(children, plan)?;
+    let run = simulate_from(&data, children, plan, options, folder)?;
+    let Some(wider) = missed_places::wider_plan(plan, &run) else { return Ok(run) };
+    remove_run_files(folder);
+    simulate_from(&data, children, &wider, options, folder)
 }
 
 fn simulate_from(
@@ -153,11 +160,10 @@ fn simulate_from(
             remove_run_files(folder);
             return simulate_from(data, children, &plan, options, folder);
         }
-        // The loop was not recognized, so it could not end the hold. Programs make no system calls while they own a spinlock.
-        Ending::Spinning { is_during_hold: true, .. } if !options.skips_holds_in_code => {
+        // The loop was not recognized, so it could not end the hold.
+        Ending::Spinning { earlier_holds: max_holds @ Some(_), .. } if options.max_holds.is_none() => {
             remove_run_files(folder);
-            let at_calls = RunOptions { skips_holds_in_code: true, has_failed_with_probes: true, ..options.clone() };
-            return simulate_from(data, children, plan, &at_calls, folder);
+            return simulate_from(data, children, plan, &RunOptions { max_holds, ..options.clone() }, folder);
         }
         _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
@@ -165,6 +171,12 @@ fn simulate_from(
     observations.observed.file_sites = report.file_sites.into_iter().map(goal_of_site).collect();
     observations.observed.ignored_options = report.ignored_options;
     observations.observed.unreadable_code = report.unreadable_code;
+    if options.max_holds.is_some() {
+        observations
+            .observed
+            .unreadable_code
+            .push("a thread kept spinning during a hold, so the holds ended early".into());
+    }
     if options.has_failed_with_probes {
         observations
             .observed
@@ -333,6 +345,7 @@ fn supervisor_job(
             spin_loops,
             records_events: options.keeps_details,
             counted_hosts: hosts_with_aimed_faults(plan),
+            max_holds: options.max_holds,
             has_holds: !hold_sites.is_empty(),
             holds_in_code: !options.skips_holds_in_code && hold_sites.iter().any(|sites| sites.are_in_code()),
             stops_at_all_calls: hold_sites.contains(&HoldSites::Call),

@@ -92,8 +92,8 @@ impl Supervisor {
         let limit = self.options.spin_limit;
         let thread = self.describe(id);
         if TICK * ticks.saturating_sub(progress.first_ticks) >= limit {
-            let is_during_hold = self.is_during_hold(id);
-            return Some(Ending::Spinning { thread, is_during_hold, seconds: limit.as_secs() });
+            let earlier_holds = self.holds_before_active(id);
+            return Some(Ending::Spinning { thread, earlier_holds, seconds: limit.as_secs() });
         }
         if let Some(ending) = self.overload() {
             return Some(ending);

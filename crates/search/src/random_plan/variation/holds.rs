@@ -1,6 +1,6 @@
 //! Varies the holds of a regression test. Most stay at their place, but an edit may have moved the race.
 
-use rashomon_core::{HoldOptions, HoldPlace, Preemption, Rng};
+use rashomon_core::{HoldOptions, HoldPlace, HoldSites, Preemption, Rng};
 use rashomon_nemesis::{Event, Fault};
 use rashomon_plan::{Plan, VariationKind};
 
@@ -27,6 +27,10 @@ fn vary_preemption(options: &mut Preemption, kind: VariationKind, rng: &mut Rng)
     options.seed = rng.next_u64() as u32;
     if kind == VariationKind::Original {
         options.places.clear();
+    }
+    // Inlining removes functions and branches, and an incomplete fix may leave a window without a lock.
+    if matches!(kind, VariationKind::Original | VariationKind::FullLoad) && options.sites.are_in_code() {
+        options.sites = rng.pick(&[options.sites, options.sites, HoldSites::Lock, HoldSites::Block]);
     }
     for place in &mut options.places {
         let HoldPlace::Function { index, .. } = place else { continue };

@@ -60,7 +60,7 @@ impl Supervisor {
             return false;
         }
         let Some(place) = self.place_of_call(call, kind) else { return false };
-        self.await_at_call(call, &place) || self.preempt_at_call(call, &place)
+        self.has_holds_left() && (self.await_at_call(call, &place) || self.preempt_at_call(call, &place))
     }
 
     /// `None` if the call must not influence the run.

@@ -49,6 +49,17 @@ impl Supervisor {
         self.advance_preemption(host, next);
     }
 
+    /// The number of holds before the oldest one that still lasts on the host of this thread.
+    pub(super) fn holds_before_active(&self, id: Pid) -> Option<usize> {
+        let host = self.host_name(self.threads.get(&id)?.host);
+        let is_active = |hold: &HeldThread| hold.host == host && hold.to >= self.clock.now();
+        self.held_threads.iter().position(is_active).filter(|_| self.is_during_hold(id))
+    }
+
+    fn has_holds_left(&self) -> bool {
+        self.options.max_holds.is_none_or(|max| self.held_threads.len() < max)
+    }
+
     /// Whether another thread of its host is held.
     pub(super) fn is_during_hold(&self, id: Pid) -> bool {
         self.threads.get(&id).is_some_and(|thread| self.host(thread.host).holds.is_holding())
@@ -69,6 +80,7 @@ impl Supervisor {
         let holds = &self.host(thread.host).holds;
         let is_watched = holds.preempter.as_ref().is_some_and(|preempter| preempter.watches(site));
         (is_watched || holds.awaited.is_candidate(site))
+            && self.has_holds_left()
             && process.code.iter().any(|code| code.file == site.0 && code.allows_holds)
     }
 

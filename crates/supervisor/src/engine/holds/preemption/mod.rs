@@ -120,7 +120,7 @@ impl Supervisor {
         let pace = Pace::new(&options, self.clock.now());
         self.host_mut(host).holds.preempter = Some(Preempter {
             rng: Rng::stream(self.options.seed, &format!("preemption {} {}", host.0, options.seed)),
-            options: options.clone(),
+            options,
             sampler: Sampler::new(pace.capacity),
             pace,
             sites_by_file: BTreeMap::new(),
@@ -130,12 +130,8 @@ impl Supervisor {
             ignores_class: false,
             has_hit_probe: false,
         });
-        let servers = self.servers_on(host);
-        for server in &servers {
-            self.set_preemption_probes(host, *server);
-        }
-        if !servers.is_empty() && self.preempter(host).is_some_and(|preempter| preempter.lacks_places()) {
-            self.set_preemption(host, Some(Preemption { places: Vec::new(), ..options }));
+        for server in self.servers_on(host) {
+            self.set_preemption_probes(host, server);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use nix::unistd::Pid;
 use rashomon_binary::Site;
-use rashomon_core::{HoldPlace, HoldSites, Preemption};
+use rashomon_core::{HoldSites, Preemption};
 
 use super::python_locks::possible_lock_methods;
 use super::{Place, Preempter};
@@ -20,13 +20,6 @@ impl Preempter {
     pub(in crate::engine::holds) fn watches(&self, (file, site): FileSite) -> bool {
         let is_chosen = self.sites_by_file.get(&file).is_some_and(|sites| sites.binary_search(&site).is_ok());
         is_chosen && self.sampler.watches(Place::Code((file, site)))
-    }
-
-    /// A rebuild may have removed the places, but not the race.
-    pub(super) fn lacks_places(&self) -> bool {
-        let places = &self.options.places;
-        let are_in_code = !places.is_empty() && !places.iter().any(|place| matches!(place, HoldPlace::Call(_)));
-        are_in_code && self.sites_by_file.values().all(Vec::is_empty)
     }
 }
 
