@@ -35,7 +35,12 @@ fn the_seed_only_chooses_what_is_safe() {
         _ => None,
     });
     assert_eq!(BTreeSet::from_iter(commands), ["checkpoint", "reindex", "vacuum", "vacuum-full"].into());
-    assert!(plans.iter().any(|plan| plan.burst.is_some()));
+}
+
+#[test]
+fn some_runs_have_a_burst() {
+    let options = options("postgres");
+    assert!((0..300).any(|seed| random_plan(&options, seed).unwrap().burst.is_some()));
 }
 
 #[test]

@@ -76,7 +76,8 @@ fn sites_are_instructions_for_objdump_and_never_data() {
             assert!(listing.contains(&format!(" {offset:x}:\t{first_byte:02x} ")), "{flags}: {offset:x}");
         }
         assert_eq!(names(&map, &map.blocks).iter().filter(|name| **name == "with_data").count(), 1);
-        assert_eq!(BTreeSet::from_iter(names(&map, &map.locks)), ["count_up", "take_mutex"].into(), "{flags}");
+        // The other two are short enough for wrappers, so their calls in `main` count, too.
+        assert_eq!(BTreeSet::from_iter(names(&map, &map.locks)), ["count_up", "main", "take_mutex"].into(), "{flags}");
     }
 }
 
@@ -97,7 +98,7 @@ fn a_stripped_go_program_has_its_own_functions_without_the_runtime() {
     let Some(folder) = build("go build -ldflags='-s -w' -o program main.go") else { return };
     let map = CodeMap::read(&program(&folder)).unwrap();
     assert_eq!(names(&map, &map.functions), ["main.takeMutex", "main.main"]);
-    assert_eq!(names(&map, &map.locks), ["main.takeMutex"; 2]);
+    assert_eq!(BTreeSet::from_iter(names(&map, &map.locks)), ["main.main", "main.takeMutex"].into());
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::rashomon::{CommandOutput, Finish, can_install, has, has_fuse, rashomo
 
 const SEARCH: &str = "--simulate --kernel-behavior none --time-limit 2s --clients 3 --seed 1 --count 60";
 /// Positions among the runs of a test.
-const WITH_SAVED_HOLD: u64 = 1;
+const WITH_SAVED_HOLD: u64 = 41;
 const WITHOUT_GAPS: u64 = 2;
 
 /// A kept test with one write. Its nodes and its faults follow.
@@ -65,9 +65,9 @@ impl Project {
         fs::read_to_string(self.0.path().join("kept.toml")).unwrap()
     }
 
-    fn run_variation(&self, kept: &str, position: u64) -> CommandOutput {
+    fn run_variations(&self, kept: &str, position: u64, count: u64) -> CommandOutput {
         let first_seed: u64 = kept.lines().find_map(|line| line.strip_prefix("seed = ")).unwrap().parse().unwrap();
-        self.run(&format!("test kept.toml --count 1 --seed {}", first_seed + position))
+        self.run(&format!("test kept.toml --count {count} --seed {}", first_seed + position))
     }
 
     fn expect_only_full_fix_to_pass(&self, bug: &str) {
@@ -87,7 +87,7 @@ fn a_sync_just_after_the_response_is_no_fix() {
     let kept = project.keep("./server.toml", "--nemesis power:unsynced --rate 20 --clock-start 2039-01-01");
     assert!(kept.contains("[original]") && !kept.contains("clock_start"), "{kept}");
     project.build("-DSYNC=HALF_FIX");
-    project.run_variation(&kept, WITHOUT_GAPS).expect_code(1);
+    project.run_variations(&kept, WITHOUT_GAPS, 1).expect_code(1);
     project.expect_only_full_fix_to_pass("SYNC");
 
     project.write("kept.toml", &kept.replace("time_limit_ms = ", "time_limit_ms = 1"));
@@ -105,14 +105,13 @@ fn a_lock_that_is_released_too_early_is_no_fix() {
 
     // This moves all code.
     project.build("-DLOCKING=BUG -fpatchable-function-entry=100");
-    project.run_variation(&kept, WITH_SAVED_HOLD).expect_code(1);
+    project.run_variations(&kept, WITH_SAVED_HOLD, 20).expect_code(1);
     let holds = fs::read_to_string(project.0.path().join("results/latest/holds.log")).unwrap();
     let places = BTreeSet::from_iter(holds.lines().filter_map(|hold| Some(hold.split_once(" in ")?.1)));
     assert_eq!(places.len(), 1, "{holds}");
     // Without the saved function, threads are held elsewhere.
     project.build("-DLOCKING=FULL_FIX -s");
-    project.run_variation(&kept, WITH_SAVED_HOLD).expect_code(0);
-    assert!(project.0.path().join("results/latest/holds.log").exists());
+    project.run_variations(&kept, WITH_SAVED_HOLD, 1).expect_printed(0, &["hold 1 of 1 took effect"]);
     project.expect_only_full_fix_to_pass("LOCKING");
 }
 

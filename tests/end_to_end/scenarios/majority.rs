@@ -1,13 +1,20 @@
 //! What `majority_serves` promises, and what it does not.
 
+use rashomon_testing::shifted_seed;
+
 use crate::rashomon::{Run, has};
 
 const FAILOVER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/end_to_end/scenarios/failover.toml");
 
 fn simulate(workload: &str, options: &str) -> Option<Run> {
+    simulate_seed(workload, options, 1)
+}
+
+fn simulate_seed(workload: &str, options: &str, seed: u64) -> Option<Run> {
     let can_run = cfg!(target_arch = "x86_64") && has(&["python3"]);
-    let common = "--nodes 3 --kernel-behavior none --fail-on-unknown false";
-    can_run.then(|| Run::in_virtual_time(&format!("{FAILOVER} --workload {workload} {common} {options}")))
+    let common =
+        format!("--simulate --seed {} --nodes 3 --kernel-behavior none --fail-on-unknown false", shifted_seed(seed));
+    can_run.then(|| Run::of(&format!("{FAILOVER} --workload {workload} {common} {options}")))
 }
 
 fn relay(options: &str) -> Option<Run> {
@@ -48,9 +55,15 @@ fn a_long_catch_up_is_no_livelock() {
 #[test]
 fn a_catch_up_that_a_fault_slows_down_is_no_stall() {
     let options = "--scenario relay --nemesis partition,packet:delay=15ms --time-limit 10s --set mode=long-catch-up";
-    let Some(run) = simulate("append", options) else { return };
-    expect_late_write(&run);
-    assert!(run.read("observations.json").contains("end the packet fault"));
+    // Not every plan makes a write wait for the catch-up.
+    for seed in 1..10 {
+        let Some(run) = simulate_seed("append", options, seed) else { return };
+        run.output.expect_code(0);
+        if run.read("observations.json").contains("end the packet fault") {
+            return expect_late_write(&run);
+        }
+    }
+    panic!("no run had to end its packet fault");
 }
 
 #[test]

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-/// A plan is compared with this many earlier candidates.
-const CANDIDATES: usize = 6;
+/// A plan is compared with this many earlier candidates, which were skipped for that.
+const CANDIDATES: usize = 4;
 
 /// The workload, and the value of each setting, as in `fsync=no`. The order is the same in all plans.
 pub(super) type Configuration = Vec<String>;
@@ -12,21 +12,24 @@ pub(super) type Configuration = Vec<String>;
 #[derive(Default)]
 pub(super) struct PairCoverage {
     covered: BTreeSet<(String, String)>,
-    candidates: VecDeque<Configuration>,
+    /// The numbers of new pairs of the last candidates since a run has started.
+    candidates: VecDeque<usize>,
     runs: u64,
 }
 
 impl PairCoverage {
     /// Notes a candidate, and returns whether it has as many new pairs as any recent one. In the end, all have none.
     pub(super) fn is_best(&mut self, candidate: &Configuration) -> bool {
-        let best = self.candidates.iter().map(|other| self.new_pairs(other)).max().unwrap_or(0);
-        self.candidates.push_front(candidate.clone());
+        let new_pairs = self.new_pairs(candidate);
+        let is_best = self.candidates.len() == CANDIDATES && self.candidates.iter().all(|other| *other <= new_pairs);
+        self.candidates.push_front(new_pairs);
         self.candidates.truncate(CANDIDATES);
-        self.new_pairs(candidate) >= best
+        is_best
     }
 
     pub(super) fn add_run(&mut self, configuration: &Configuration) {
         self.covered.extend(pairs(configuration));
+        self.candidates.clear();
         self.runs += 1;
     }
 

@@ -11,6 +11,8 @@ const MIN_SAVED_HOLDS: usize = 6;
 const HALVINGS: u64 = 7;
 /// The same if holds are few, or have few places.
 const HALVINGS_OF_SPARSE_HOLDS: u64 = 4;
+/// The share of the holds at saved places that last the whole time. A regression test has few requests, and should not depend on luck.
+const FULL_DURATION_PERCENT: u32 = 60;
 
 /// Holds follow the responses, so they can't starve a server: the slower it gets, the fewer it has.
 pub(super) struct Pace {
@@ -20,6 +22,7 @@ pub(super) struct Pace {
     per_response: usize,
     max_us: u64,
     halvings: u64,
+    has_saved_places: bool,
     /// Until when the elapsed time has been turned into holds.
     counted_until: Time,
 }
@@ -36,6 +39,7 @@ impl Pace {
             per_response,
             max_us: options.max_us.into(),
             halvings: if is_sparse { HALVINGS_OF_SPARSE_HOLDS } else { HALVINGS },
+            has_saved_places: !options.places.is_empty(),
             counted_until: now,
         }
     }
@@ -58,6 +62,9 @@ impl Pace {
     }
 
     pub(super) fn random_duration_us(&self, rng: &mut Rng) -> u64 {
+        if self.has_saved_places && rng.chance(FULL_DURATION_PERCENT) {
+            return self.max_us.max(1);
+        }
         let limit_us = self.max_us >> rng.between(0, self.halvings - 1);
         rng.between(limit_us / 2, limit_us).max(1)
     }
