@@ -8,6 +8,9 @@ use rashomon_supervisor::{HeldThread, HoldCause};
 
 use super::VirtualRun;
 
+/// Holds at saved places mostly last their whole time, but random ones are mostly far shorter.
+const DURATION_FACTOR: u32 = 4;
+
 /// The plan with holds at all places, if a run of a regression test has found nothing, and has not held a thread at each saved place.
 pub(super) fn wider_plan(plan: &Plan, run: &VirtualRun) -> Option<Plan> {
     let verdict = &run.checked.verdict;
@@ -22,6 +25,7 @@ pub(super) fn wider_plan(plan: &Plan, run: &VirtualRun) -> Option<Plan> {
             && !hold.options.places.iter().all(was_held)
         {
             hold.options.places.clear();
+            hold.options.max_us = hold.options.max_us.saturating_mul(DURATION_FACTOR);
             // Inlining removes functions and branches, but no locks.
             hold.options.sites = Rng::stream(plan.seed, "wider holds").pick(&[hold.options.sites, HoldSites::Lock]);
         }

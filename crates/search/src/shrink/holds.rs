@@ -23,6 +23,7 @@ const EFFORT: u64 = 2;
 /// The same once the plan has a script. Its runs are cheap, but each has only one chance.
 const EFFORT_WITH_SCRIPT: u64 = 6;
 const MAX_SINGLE_PLACES: usize = 8;
+const LONGER_HOLD_FACTOR: u32 = 3;
 
 /// Replaces all faults `hold` by a single one with as few places as possible.
 pub(super) fn fewer_places(plan: &mut Plan, search: &mut Search<'_>) {
@@ -35,6 +36,7 @@ pub(super) fn fewer_places(plan: &mut Plan, search: &mut Search<'_>) {
     search.effort *= effort;
     let needs_no_holds = is_random && search.replace(plan, without_holds(plan));
     if !needs_no_holds && (!is_random || limit_to_nearest_places(plan, search)) {
+        try_one_longer_hold(plan, search);
         leave_out_places(plan, search);
     }
     search.effort /= effort;
@@ -100,6 +102,22 @@ fn nearest_holds<'a>(search: &'a Search<'_>) -> Vec<&'a HeldThread> {
         (distance, Reverse(duration_us), Reverse(hold.from))
     });
     holds
+}
+
+/// Several places may only be needed because their delays add up. A rebuild easily breaks such a chain, and it explains little.
+fn try_one_longer_hold(plan: &mut Plan, search: &mut Search<'_>) {
+    let [hold] = Vec::from_iter(holds_of(plan))[..] else { return };
+    if plan.script.is_none() || !(2..=MAX_SINGLE_PLACES).contains(&hold.options.places.len()) {
+        return;
+    }
+    let mut longer = plan.clone();
+    for entry in &mut longer.schedule.entries {
+        if let Fault::Hold(hold) = &mut entry.fault {
+            hold.options.max_us = hold.options.max_us.saturating_mul(LONGER_HOLD_FACTOR);
+        }
+    }
+    let smaller = Vec::from_iter(hold.options.places.chunks(1).map(|place| with_places(&longer, place.to_vec())));
+    search.replace_by_first(plan, &smaller);
 }
 
 fn leave_out_places(plan: &mut Plan, search: &mut Search<'_>) {
