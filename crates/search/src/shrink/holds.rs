@@ -16,10 +16,11 @@ use super::search::Search;
 use super::witness::latest_witness;
 
 /// So many of the places nearest to the violation are tried, for each period.
-const PLACE_COUNTS: [usize; 3] = [8, 40, 400];
-const MAX_PERIODS: usize = 4;
+const PLACE_COUNTS: [usize; 4] = [3, 8, 40, 400];
+/// Only the periods nearest to the violation are tried.
+const MAX_PERIODS: usize = 2;
 /// The factor on the number of seeds. A race may not show in each run, even with the right places.
-const EFFORT: u64 = 2;
+const EFFORT: u64 = 4;
 /// The same once the plan has a script. Its runs are cheap, but each has only one chance.
 const EFFORT_WITH_SCRIPT: u64 = 6;
 const MAX_SINGLE_PLACES: usize = 8;

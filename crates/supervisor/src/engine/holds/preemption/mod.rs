@@ -9,6 +9,7 @@ mod python_locks;
 mod sampler;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use nix::unistd::Pid;
 use rashomon_binary::Site;
@@ -31,8 +32,8 @@ const MAX_GIL_HOLD_US: u64 = 10_000;
 const RESPONSES_BEFORE_FALLBACK: u64 = 20;
 /// The share of the [missed](Visit::Miss) holds that get another place. With all of them, the cost would have no limit.
 const RETRY_PERCENT: u32 = 50;
-/// Stacks are only worth their cost once shrinking has left this many places.
-const MAX_PLACES_WITH_STACKS: usize = 8;
+/// Once shrinking has left this many places, holds get longer, and their stacks are worth reading.
+const FEW_PLACES: RangeInclusive<usize> = 1..=8;
 
 /// The preemption of one host, during one fault.
 pub(super) struct Preempter {
@@ -230,7 +231,7 @@ impl Supervisor {
         let random_us = preempter.pace.random_duration_us(&mut preempter.rng);
         let duration_us = if has_gil { MAX_GIL_HOLD_US.min(GIL_SWITCH_US + random_us) } else { random_us };
         let cause = HoldCause::Preemption { seed: preempter.options.seed, place };
-        let needs_stack = (1..=MAX_PLACES_WITH_STACKS).contains(&preempter.options.places.len());
+        let needs_stack = FEW_PLACES.contains(&preempter.options.places.len());
         self.host_mut(host).holds.count += 1;
         let index = self.hold_until(id, self.clock.now().plus_micros(duration_us), description, cause);
         if let Some(index) = index.filter(|_| needs_stack) {

@@ -2,6 +2,8 @@
 
 use rashomon_core::{Preemption, Rng, Time};
 
+use super::FEW_PLACES;
+
 /// Followers and background work have no responses, so this many holds are also due in the time of the longest one.
 const HOLDS_PER_MAX_DURATION: u64 = 2;
 /// The holds of this many responses can be saved up. Clients in lockstep get their responses at about the same time.
@@ -11,7 +13,7 @@ const MIN_SAVED_HOLDS: usize = 6;
 const HALVINGS: u64 = 7;
 /// The same if holds are few, or have few places.
 const HALVINGS_OF_SPARSE_HOLDS: u64 = 4;
-/// The share of the holds at saved places that last the whole time. A regression test has few requests, and should not depend on luck.
+/// The share of the holds at [few places](FEW_PLACES) that last the whole time. A regression test has few requests, and should not depend on luck.
 const FULL_DURATION_PERCENT: u32 = 60;
 
 /// Holds follow the responses, so they can't starve a server: the slower it gets, the fewer it has.
@@ -22,7 +24,7 @@ pub(super) struct Pace {
     per_response: usize,
     max_us: u64,
     halvings: u64,
-    has_saved_places: bool,
+    has_few_places: bool,
     /// Until when the elapsed time has been turned into holds.
     counted_until: Time,
 }
@@ -31,7 +33,8 @@ impl Pace {
     pub(super) fn new(options: &Preemption, now: Time) -> Self {
         let per_response = usize::from(options.per_response);
         let capacity = MIN_SAVED_HOLDS + SAVED_RESPONSES * per_response;
-        let is_sparse = per_response == 0 || !options.places.is_empty();
+        let has_few_places = FEW_PLACES.contains(&options.places.len());
+        let is_sparse = per_response == 0 || has_few_places;
         Self {
             // A shrunk run may only have two requests.
             due: if options.places.is_empty() { 0 } else { capacity },
@@ -39,7 +42,7 @@ impl Pace {
             per_response,
             max_us: options.max_us.into(),
             halvings: if is_sparse { HALVINGS_OF_SPARSE_HOLDS } else { HALVINGS },
-            has_saved_places: !options.places.is_empty(),
+            has_few_places,
             counted_until: now,
         }
     }
@@ -62,7 +65,7 @@ impl Pace {
     }
 
     pub(super) fn random_duration_us(&self, rng: &mut Rng) -> u64 {
-        if self.has_saved_places && rng.chance(FULL_DURATION_PERCENT) {
+        if self.has_few_places && rng.chance(FULL_DURATION_PERCENT) {
             return self.max_us.max(1);
         }
         let limit_us = self.max_us >> rng.between(0, self.halvings - 1);
