@@ -21,7 +21,7 @@ pub struct Preemption {
     /// If the node has no such threads, all are held.
     #[serde(default)]
     pub threads: ThreadClass,
-    /// The places that shrinking has left. If it is empty, or the program has none of them, all places are used.
+    /// The places that shrinking has left. If it is empty, all places are used.
     #[serde(default)]
     pub places: Vec<HoldPlace>,
 }
