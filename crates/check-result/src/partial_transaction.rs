@@ -17,14 +17,14 @@ struct Append<'a> {
     is_in_read: bool,
 }
 
-/// An anomaly for the first transaction of a forbidden cycle that has an element in a final read, and another one in no read at all.
+/// An anomaly for the first of the suspects that has an element in a final read, and another one in no read at all.
 /// Its first operation is that transaction.
 pub(super) fn find_in<'a>(
-    mut cycle: impl Iterator<Item = &'a Operation>,
+    mut suspects: impl Iterator<Item = &'a Operation>,
     operations: &'a [Operation],
 ) -> Option<Anomaly> {
     let final_reads = Vec::from_iter(operations.iter().filter(|operation| operation.is_final));
-    cycle.find_map(|writer| {
+    suspects.find_map(|writer| {
         let Call::Txn { ops } = &writer.call else { return None };
         let appends = Vec::from_iter(ops.iter().flat_map(|step| Append::in_reads(step, &final_reads)));
         let stored = appends.iter().find(|append| append.is_in_read)?;

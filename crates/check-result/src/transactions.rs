@@ -2,7 +2,7 @@
 
 use rashomon_checker::Verdict as Checked;
 use rashomon_checker::transactions::{AnomalyKind, Cycle, CycleClass, Order, TransactionAnomaly, TransactionReport};
-use rashomon_history::Operation;
+use rashomon_history::{Operation, Outcome};
 use rashomon_verdict::{self as report, Anomaly, CheckerReport, CycleEdge, Verdict};
 
 use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, STALE_READ, partial_transaction, records};
@@ -10,11 +10,7 @@ use super::{CheckResult, HiddenLosses, NO_VERDICT, NO_VIOLATION, STALE_READ, par
 pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &[Operation]) -> CheckResult {
     // Anomalies that the consistency level allows are not errors of the system.
     let forbidden = || report.anomalies.iter().filter(|anomaly| anomaly.is_forbidden);
-    // A cycle that needs the order in time may only show a stale read.
-    let first = forbidden().next().filter(|anomaly| matches!(anomaly.kind, AnomalyKind::Cycle(_, Order::Data)));
-    let first_cycle = first.and_then(|anomaly| anomaly.cycle.as_ref());
-    let in_cycle = first_cycle.iter().flat_map(|cycle| &cycle.transactions).map(|it| &operations[it.position]);
-    let partial = partial_transaction::find_in(in_cycle, operations);
+    let partial = partial_transaction::find_in(suspects(forbidden(), operations), operations);
     let partial_summary = partial.as_ref().map(|partial| partial.summary.clone());
     let others = forbidden().map(|anomaly| transaction_anomaly(anomaly, operations));
     let anomalies = Vec::from_iter(partial.into_iter().chain(others));
@@ -49,6 +45,20 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
         lacks_data: false,
         anomalies,
     }
+}
+
+/// The transactions that may only be visible in part: those of the first cycle, and interrupted ones of any cycle.
+fn suspects<'a>(
+    forbidden: impl Iterator<Item = &'a TransactionAnomaly>,
+    operations: &'a [Operation],
+) -> impl Iterator<Item = &'a Operation> {
+    forbidden.enumerate().flat_map(move |(index, anomaly)| {
+        // A cycle that needs the order in time may only show a stale read.
+        let is_main_cycle = index == 0 && matches!(anomaly.kind, AnomalyKind::Cycle(_, Order::Data));
+        let in_cycle = anomaly.cycle.iter().flat_map(|cycle| &cycle.transactions);
+        let transactions = in_cycle.map(move |transaction| &operations[transaction.position]);
+        transactions.filter(move |transaction| is_main_cycle || matches!(transaction.outcome, Outcome::Info(_)))
+    })
 }
 
 fn headline(anomaly: &TransactionAnomaly) -> String {

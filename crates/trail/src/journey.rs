@@ -5,7 +5,7 @@ use std::ops::{Range, RangeInclusive};
 
 use memchr::memmem;
 use rashomon_core::{NodeId, Time};
-use rashomon_events::{Action, Content, Event, FileCall, FileChange, Kind, Message};
+use rashomon_events::{Action, Content, Event, FileCall, FileChange, Kind, Loss, Message};
 use rashomon_history::{Operation, Outcome};
 use rashomon_nemesis::FaultKind;
 use rashomon_verdict::statistics::FaultInterval;
@@ -115,7 +115,9 @@ impl<'a> Journey<'a> {
         let Some(FileCall { path, .. }) = file_call(write).filter(|_| self.has_violation()) else { return Vec::new() };
         let later = |end| self.later_calls(write, end).filter(|(_, call)| call.error.is_none());
         let end = *self.period.end();
-        let creation = later(end).find(|(_, call)| call.change == FileChange::Create && call.path == *path);
+        let is_creation = |call: &FileCall| call.error.is_none() && call.change == FileChange::Create;
+        let mut after_last_copy = self.later_calls(self.last_copy(write), end);
+        let creation = after_last_copy.find(|(_, call)| is_creation(call) && call.path == *path);
 
         let is_loss = |event: &&Event| matches!(&event.action, Action::Loss { path: lost, .. } if lost == path);
         let loss = self.tracer.between(write.time..=end).iter().filter(|event| event.node == write.node).find(is_loss);
@@ -132,6 +134,27 @@ impl<'a> Journey<'a> {
         let time = losses.peek()?.time;
         let has_path = |loss: &&Event| matches!(&loss.action, Action::Loss { path, .. } if *path == call.path);
         losses.take_while(|loss| loss.time == time).filter(has_path).find(|loss| loss.content().is_some())
+    }
+
+    /// What the last power loss did to a file with the value: to its name, or to the bytes up to the value. A synced write is lost in
+    /// that way if a compaction has replaced the file.
+    pub(crate) fn last_damage_to_files(&self) -> Vec<&'a Event> {
+        if !self.has_violation() {
+            return Vec::new();
+        }
+        let with_value = self.first_writes().into_iter().map(|(write, _)| write);
+        let writes = Vec::from_iter(with_value.chain(self.writes_during_operation().pop()));
+        let is_damage = |event: &&Event| writes.iter().any(|write| damages(event, write));
+        let mut losses = Vec::from_iter(self.tracer.between(self.period.clone()).iter().filter(is_damage));
+        let last_time = losses.last().map(|loss| loss.time);
+        losses.retain(|loss| Some(loss.time) == last_time);
+        // If the name no longer leads to the file, its bytes don't matter.
+        let is_of_name =
+            |loss: &&Event| matches!(loss.action, Action::Loss { lost: Loss::Creation | Loss::Replacement, .. });
+        if losses.iter().any(is_of_name) {
+            losses.retain(is_of_name);
+        }
+        losses
     }
 
     /// Without a violation, nothing needs an explanation.
@@ -161,8 +184,22 @@ impl<'a> Journey<'a> {
         Some(sync)
     }
 
-    /// The first call that removes, replaces or truncates the file of this write. Servers do that routinely, so a power loss takes precedence.
+    /// The last write of the value to the same file of the same node. A compaction writes the value again.
+    fn last_copy<'e>(&self, write: &'e Event) -> &'e Event
+    where
+        'a: 'e,
+    {
+        let path = file_call(write).map(|call| &call.path);
+        let is_copy = |event: &&Event| {
+            event.node == write.node && is_successful_write(event) && file_call(event).map(|call| &call.path) == path
+        };
+        self.matches.iter().map(|found| found.event).rfind(is_copy).unwrap_or(write)
+    }
+
+    /// The first call that removes, replaces or truncates the file of this write, after the value was last written to it.
+    /// Servers do that routinely, so a power loss takes precedence.
     pub(crate) fn removal_of(&self, write: &Event) -> Option<&'a Event> {
+        let write = self.last_copy(write);
         let FileCall { path, change: FileChange::Write { offset, .. }, .. } = file_call(write)? else { return None };
         if !self.has_violation() || self.loss_after(write).is_some() {
             return None;
@@ -294,6 +331,20 @@ impl<'a> Tracer<'a> {
         let events = self.between(fault.started_at..=fault.ended_by(Time::MAX)).iter();
         events.filter(move |event| event.kind() == Kind::Loss && event.node == Some(node))
     }
+}
+
+/// Whether the event is a later loss that affects the data of this write.
+fn damages(event: &Event, write: &Event) -> bool {
+    let Action::Loss { path, lost } = &event.action else { return false };
+    let Some(FileCall { path: written, change: FileChange::Write { offset, .. }, .. }) = file_call(write) else {
+        return false;
+    };
+    let is_affected = match lost {
+        Loss::Bytes { offset: start, .. } | Loss::Length { after: start, .. } => Some(*start) <= *offset,
+        Loss::Creation | Loss::Replacement => true,
+        Loss::Removal => false,
+    };
+    event.node == write.node && event.time >= write.time && path == written && is_affected
 }
 
 pub(crate) fn file_call(event: &Event) -> Option<&FileCall> {

@@ -102,7 +102,8 @@ impl Journey<'_> {
         let dropped = self.matches.iter().map(|found| found.event).filter(|event| event.kind() == Kind::Loss);
         let writes =
             self.first_writes().into_iter().map(|(write, _)| write).chain(self.writes_during_operation().pop());
-        for loss in dropped.chain(writes.filter_map(|write| self.loss_after(write))) {
+        let torn = writes.filter_map(|write| self.loss_after(write));
+        for loss in dropped.chain(torn).chain(self.last_damage_to_files()) {
             faults.extend(loss.node.and_then(|node| tracer.last_crash_or_disk_fault(node, loss.time)));
         }
         faults.extend(self.crash_of_last_receiver().map(|(.., crash)| crash));
@@ -158,7 +159,12 @@ impl Journey<'_> {
                 .iter()
                 .filter(|it| it.has_halted_nodes())
                 .flat_map(|fault| nodes.iter().flat_map(|node| self.tracer.losses_in(fault, *node)));
-            events.extend(losses.filter(|loss| loss.time <= *self.period.end()).take(MAX_OF_OTHER_KINDS));
+            let mut shown = self.last_damage_to_files();
+            // The losses in other files are only a guess.
+            if shown.is_empty() {
+                shown.extend(losses.filter(|loss| loss.time <= *self.period.end()));
+            }
+            events.extend(shown.into_iter().take(MAX_OF_OTHER_KINDS));
         }
         events
     }

@@ -65,10 +65,17 @@ impl<'a> Subject<'a> {
         };
         let key = anomaly.key.clone().or_else(|| Some(later.call.key()?.to_string()))?;
         let written = |operation| Self::written_by(operation).into_iter().filter(|it| it.pattern.key == key);
-        let mut before = read_values(earlier, &key).unwrap_or_default();
-        before.extend(written(earlier).map(|subject| subject.pattern.value));
+        let values_of = |operation| {
+            let mut values = read_values(operation, &key).unwrap_or_default();
+            values.extend(written(operation).map(|subject| subject.pattern.value));
+            values
+        };
+        let before = values_of(earlier);
         let after = read_values(later, &key)?;
-        [&before - &after, &after - &before, after].iter().find_map(|values| {
+        // If several values were lost, the trail must be about the one in the headline.
+        let mut named = BTreeSet::from_iter(witness.iter().copied().flat_map(values_of));
+        named.retain(|value| words(&anomaly.summary).any(|word| word == value));
+        [&named - &after, &before - &after, &after - &before, after].iter().find_map(|values| {
             // A value may be written several times, so the witness comes first.
             let others = operations.iter().take_while(|other| Some(other.invoked) <= later.completed);
             let subjects = witness.iter().copied().chain(others).flat_map(written);

@@ -184,7 +184,7 @@ impl Journey<'_> {
                 let crash = self.next_crash(node, *self.period.start());
                 let crash = crash.map(|fault| format!("; {} followed at {}", fault.name(), fault.started_at));
                 let fact = format!(
-                    "wrote other values to {path}, but no single write has this one{}{}",
+                    "wrote other values to {path}, but no write to that file has this one{}{}",
                     self.until(),
                     crash.unwrap_or_default()
                 );

@@ -3,6 +3,7 @@
 use rashomon_core::{NodeId, Time};
 use rashomon_events::{Content, FileCall, FileChange, Loss, Message};
 use rashomon_verdict::testing::{MS, TestHistory};
+use rashomon_verdict::{Missing, MissingStatus};
 
 use super::*;
 
@@ -89,7 +90,7 @@ fn a_power_loss_is_only_named_if_the_write_was_not_synced() {
 fn a_write_is_only_missed_if_it_would_have_been_recognized() {
     assert_says(
         vec![write(1, b"r1=1"), request(b"r1=3")],
-        "n1 wrote other values to log, but no single write has this one",
+        "n1 wrote other values to log, but no write to that file has this one",
     );
     assert_says(vec![write(1, b"\x01"), request(b"r1=3"), write(12, b"\x03")], "can't be followed into files");
     assert_says(vec![request(b"\x17\x03\x03 r1=3")], "TLS");
@@ -141,4 +142,47 @@ fn the_trail_of_a_crash_names_the_process_of_the_violation() {
     let anomaly = Anomaly { kind: KnownKind::CRASH.into(), summary, ..Anomaly::default() };
     let trail = Tracer::new(&History::default(), &events).follow(&anomaly).unwrap();
     assert!(trail.summary.starts_with("On n1, db ended"), "{}", trail.summary);
+}
+
+#[test]
+fn a_rewrite_that_kept_the_value_is_not_blamed() {
+    let truncate = |ms| call(ms, "log", FileChange::Resize { len: 0 }, None);
+    let trail = trail(vec![write(12, b"r1=3"), truncate(30), write(31, b"r1=3"), truncate(50)]);
+    assert!(trail.summary.contains("at 0.050 s, it resized log"), "{}", trail.summary);
+    assert!(trail.steps.iter().all(|step| step.time_ns != Time(30 * MS)), "{trail:?}");
+}
+
+#[test]
+fn the_trail_follows_the_value_in_the_headline() {
+    let mut history = TestHistory::default();
+    history.ok(0, "n1", 0, 5 * MS, "write", "r1", "1");
+    history.ok(0, "n1", 10 * MS, 20 * MS, "write", "r1", "3");
+    history.ok(0, "n1", 30 * MS, 40 * MS, "read", "r1", "null");
+    let history = history.build();
+    let [first, _, read] = history.operations() else { panic!("three operations") };
+    let missing = Missing {
+        status: MissingStatus::Lost,
+        observed_ns: Time(20 * MS),
+        observed_at: None,
+        missed_ns: Time(30 * MS),
+        missed_until_ns: Time(40 * MS),
+        missed_at: None,
+    };
+    let anomaly = Anomaly {
+        summary: "the value 1 of r1 was acknowledged, but lost".into(),
+        operations: vec![first.into(), read.into()],
+        missing: Some(missing),
+        ..Anomaly::default()
+    };
+    let events = Events { has_details: true, ..Events::default() };
+    assert_eq!(Tracer::new(&history, &events).follow(&anomaly).unwrap().title, "the trail of value 1 of key r1");
+}
+
+#[test]
+fn a_power_loss_that_removed_the_file_of_a_synced_write_is_shown() {
+    let removed = |ms, path: &str| on_n1(ms, Action::Loss { path: path.into(), lost: Loss::Creation });
+    let sync = call(13, "log", FileChange::Sync, None);
+    let trail = trail(vec![removed(11, "log"), write(12, b"r1=3"), sync, removed(30, "lock"), removed(50, "log")]);
+    let losses = trail.steps.iter().filter(|step| step.is_unusual).map(|step| step.time_ns);
+    assert_eq!(Vec::from_iter(losses), [Time(50 * MS)], "{trail:?}");
 }

@@ -7,7 +7,7 @@ use std::fmt;
 use rashomon_core::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Signature};
 use crate::statistics::Statistics;
 use crate::{Anomaly, Goal, NodeEvent, OperationRecord, PropertyResult, TrustProblem};
 
@@ -145,6 +145,17 @@ impl VerdictFile {
         self.verdict == Verdict::Unknown && self.trust_problems.is_empty()
     }
 
+    /// The violation that proves the failure with this signature. `None` if the run lacks that failure, or only knows that it exists.
+    #[must_use]
+    pub fn anomaly_of(&self, signature: &Signature) -> Option<&Anomaly> {
+        let position = self.failures.iter().position(|failure| failure.signature == *signature)?;
+        let description = &self.failures[position].description;
+        let by_kind = self.anomalies.iter().find(|anomaly| signature.as_str().ends_with(&anomaly.kind));
+        let by_description = || self.anomalies.iter().find(|anomaly| anomaly.summary.contains(description));
+        let main = self.anomalies.first().filter(|_| position == 0);
+        by_kind.or_else(by_description).or(main)
+    }
+
     /// One sentence for each trust problem, and for each required goal that was missed.
     #[must_use]
     pub fn reasons_for_unknown(&self) -> Vec<String> {
@@ -204,6 +215,19 @@ pub struct Remark {
     /// A reference, such as a paper and its section.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
+}
+
+impl Remark {
+    /// The title of the remark that shows where threads were held in a shrunk race.
+    pub const INTERLEAVING: &str = "interleaving";
+    /// The title of the remark with the call stacks of a server that hangs.
+    pub const BLOCKED_THREADS: &str = "threads that wait for a lock or a condition variable";
+
+    /// Whether it shows code of the server. Only a run that records details has call stacks.
+    #[must_use]
+    pub fn has_call_stacks(&self) -> bool {
+        [Self::INTERLEAVING, Self::BLOCKED_THREADS].contains(&self.title.as_str())
+    }
 }
 
 /// The result of one check.

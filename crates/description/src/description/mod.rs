@@ -10,6 +10,7 @@ mod defaults;
 mod effects;
 mod faults;
 pub mod http;
+mod misplaced_fields;
 mod parts;
 pub(crate) mod promises;
 mod protocol;
@@ -262,7 +263,11 @@ pub enum DiskModel {
 impl Description {
     pub(crate) fn parse_unchecked(text: &str, path: &str) -> Result<Self, DescriptionError> {
         let malformed = |problem: String| DescriptionError::Malformed { path: path.into(), problem };
-        let mut description: Self = toml::from_str(text).map_err(|error| malformed(error.to_string().trim().into()))?;
+        let explain = |error: toml::de::Error| {
+            let problem = misplaced_fields::hint(text).unwrap_or_else(|| error.to_string().trim().into());
+            malformed(problem)
+        };
+        let mut description: Self = toml::from_str(text).map_err(explain)?;
         if description.folder.is_some() {
             return Err(malformed("folder can't be set: it is the folder of the file".into()));
         }

@@ -28,6 +28,16 @@ fn problem_without(line: &str, instead: &str) -> String {
 }
 
 #[test]
+fn a_top_level_field_at_the_end_of_the_file_is_named() {
+    for (ending, table) in [("", "[process]"), ("[http]\n", "[http]"), ("[http.status]\n", "[http.status]")] {
+        let start = if ending == "[http]\n" { "ready_s = 10\n" } else { "" };
+        let text = format!("{start}{WHOLE}{ending}ready_s = 90\n");
+        let error = catalog().parse(&text, "valkey.toml").unwrap_err().to_string();
+        assert!(error.contains(&format!("`ready_s` is a top-level field, but it is in {table}")), "{error}");
+    }
+}
+
+#[test]
 fn mistakes_are_reported_with_the_file_and_the_line() {
     let unknown_field = problem_without("port = 6379", "port = 6379\nprot = 1");
     assert!(unknown_field.starts_with("valkey.toml does not describe a system"), "{unknown_field}");

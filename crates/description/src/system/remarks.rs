@@ -315,9 +315,12 @@ fn weaker_level(run: &FinishedRun, anomalies: &[Anomaly]) -> Option<Remark> {
         .filter(|level| workload.supports(*level))
         .find(|level| passes(run, &Parameters { consistency: Some(*level), ..guarantees.clone() }, run.operations()));
     let min_isolation = workload.requirements().min_isolation;
+    let had_crashes = run.plan.fault_kinds().iter().any(|kind| kind.info().may_lose_data);
+    // A weaker level may order the final reads before a write that was lost, and a weaker workload may not notice the loss.
+    if (satisfied.is_some() || had_crashes) && final_reads_fail(run) {
+        return None;
+    }
     let text = match satisfied {
-        // A weaker level may order the final reads before a write that was lost.
-        Some(_) if final_reads_fail(run) => return None,
         Some(level) => format!(
             "The history is not {checked}, but it is {level}. If the system promises no more, use --consistency {level}."
         ),

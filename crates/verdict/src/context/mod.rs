@@ -79,10 +79,12 @@ impl<'a> FaultContext<'a> {
         related.sort_by_key(|(fault, effect)| {
             (effect.rank(scope.status), Reverse(paused_for(fault)), Reverse(fault.started_at))
         });
-        let summary = scope.sentence(&anomaly.summary, &related);
-        anomaly.summary = summary;
-        anomaly.faults = related.iter().take(LISTED_MAX).map(|(fault, effect)| record(fault, effect)).collect();
-        anomaly.faults.sort_by_key(|fault| (fault.from_ns, fault.fault));
+        let mut listed = Vec::from_iter(related.iter().take(LISTED_MAX).map(|(fault, effect)| record(fault, effect)));
+        listed.sort_by_key(|fault| (fault.from_ns, fault.fault));
+        // Random holds overlap with almost every violation. Only shrinking shows whether they matter.
+        related.retain(|(fault, _)| fault.known_kind() != Some(FaultKind::Hold));
+        anomaly.summary = scope.sentence(&anomaly.summary, &related);
+        anomaly.faults = listed;
     }
 
     /// The faults from this time to the end of the violation that had an effect on these nodes and clients.

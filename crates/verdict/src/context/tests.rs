@@ -195,3 +195,12 @@ fn the_longest_pause_of_a_client_is_named_first() {
     let expected = "a late write was accepted; meanwhile, process 7 was paused for 200 ms (client pause #1), and ";
     assert!(anomaly.summary.starts_with(expected), "{}", anomaly.summary);
 }
+
+#[test]
+fn random_holds_are_listed_but_not_named_in_the_summary() {
+    let mut history = history();
+    inject(&mut history, 0, "hold", 50, 300, &json!({"nodes": ["n1", "n5"]}));
+    let anomaly = missing(&history, MissingStatus::Lost);
+    assert_eq!(anomaly.faults.len(), 1);
+    assert!(!anomaly.summary.contains("held"), "{}", anomaly.summary);
+}
