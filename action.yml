@@ -3,9 +3,12 @@ description: Test a distributed system under partitions and kills, and check tha
 inputs:
   args:
     description: >-
-      Arguments of `rashomon`, as in a shell, such as `campaign campaigns/nightly.toml` or `test my-server.toml`.
+      Arguments of `rashomon`, as in a shell, such as `test` or `test --for 2h --keep-going`.
       Without them, rashomon is only installed, for the next steps
     default: ""
+  working-directory:
+    description: Folder in which rashomon runs, such as the one with rashomon.toml
+    default: ${{ github.workspace }}
   artifact:
     description: Name of the artifact with the results. Set it if one job uses this action twice
     default: rashomon-${{ github.job }}-${{ strategy.job-index }}
@@ -76,15 +79,16 @@ runs:
         path: ${{ steps.find.outputs.folder }}/rashomon
         key: ${{ steps.find.outputs.build-key }}
     - name: Restore the history of findings
-      if: startsWith(inputs.args, 'campaign')
+      if: startsWith(inputs.args, 'campaign') || startsWith(inputs.args, 'test')
       uses: actions/cache/restore@v4
       with:
-        path: results/campaigns/*/history.json
+        path: ${{ inputs.working-directory }}/results/campaigns/*/history.json
         key: ${{ inputs.artifact }}-${{ github.run_id }}-${{ github.run_attempt }}
         restore-keys: ${{ inputs.artifact }}-
     - name: Run rashomon
       if: inputs.args != ''
       shell: bash
+      working-directory: ${{ inputs.working-directory }}
       env:
         RASHOMON_ARGS: ${{ inputs.args }}
         RASHOMON_AUTO_INSTALL: "1"
@@ -95,10 +99,10 @@ runs:
         eval "arguments=($RASHOMON_ARGS"$'\n)'
         exec "$RASHOMON_FOLDER/rashomon" "${arguments[@]}"
     - name: Save the history of findings
-      if: always() && startsWith(inputs.args, 'campaign')
+      if: always() && (startsWith(inputs.args, 'campaign') || startsWith(inputs.args, 'test'))
       uses: actions/cache/save@v4
       with:
-        path: results/campaigns/*/history.json
+        path: ${{ inputs.working-directory }}/results/campaigns/*/history.json
         key: ${{ inputs.artifact }}-${{ github.run_id }}-${{ github.run_attempt }}
     - name: Upload the results
       if: always() && inputs.args != ''
@@ -107,5 +111,5 @@ runs:
         name: ${{ inputs.artifact }}
         # `latest` is a link to a folder that is uploaded anyway.
         path: |
-          results
-          !results/**/latest
+          ${{ inputs.working-directory }}/results
+          !${{ inputs.working-directory }}/results/**/latest

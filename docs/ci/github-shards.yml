@@ -1,4 +1,4 @@
-# Runs a campaign every night in four jobs at the same time. Copy this file to .github/workflows/, and replace OWNER (docs/guides/ci.md).
+# Tests a project every night in four jobs at the same time. Copy this file to .github/workflows/, and replace OWNER (docs/guides/ci.md).
 name: Rashomon
 on:
   schedule:
@@ -18,7 +18,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: OWNER/rashomon@main
         with:
-          args: campaign campaigns/nightly.toml --tested-version "$GITHUB_SHA" --shard ${{ matrix.shard }}/4
+          args: test --for 2h --keep-going --tested-version "$GITHUB_SHA" --shard ${{ matrix.shard }}/4
           artifact: shard-${{ matrix.shard }}
   merge:
     needs: shard

@@ -1,4 +1,4 @@
-# Runs a campaign every night. Copy this file to .github/workflows/, and replace OWNER (docs/guides/ci.md).
+# Tests a project every night. Copy this file to .github/workflows/, and replace OWNER (docs/guides/ci.md).
 name: Rashomon
 on:
   schedule:
@@ -15,4 +15,4 @@ jobs:
       # Shows the summary and each violation on the page of the run, and keeps history.json for the next night.
       - uses: OWNER/rashomon@main
         with:
-          args: campaign campaigns/nightly.toml --tested-version "$GITHUB_SHA"
+          args: test --for 2h --keep-going --tested-version "$GITHUB_SHA"

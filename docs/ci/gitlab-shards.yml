@@ -1,4 +1,4 @@
-# Runs a campaign every night in four jobs at the same time. Add these jobs to .gitlab-ci.yml, and create a schedule under Build > Pipeline
+# Tests a project every night in four jobs at the same time. Add these jobs to .gitlab-ci.yml, and create a schedule under Build > Pipeline
 # schedules.
 stages: [test, report]
 
@@ -34,7 +34,7 @@ rashomon:
   # Each job runs its shard.
   parallel: 4
   script:
-    - rashomon campaign campaigns/nightly.toml --tested-version "$CI_COMMIT_SHA"
+    - rashomon test --for 2h --keep-going --tested-version "$CI_COMMIT_SHA" --shard "$CI_NODE_INDEX/4"
 
 rashomon-report:
   extends: .rashomon
@@ -44,9 +44,9 @@ rashomon-report:
   # The history of findings, for the next night.
   cache:
     key: rashomon
-    paths: [results/campaigns/nightly/history.json]
+    paths: [results/campaigns/rashomon/history.json]
     when: always
   artifacts:
     reports:
       # The folder of a campaign has its start time as its name. Those of shards have a longer one.
-      junit: results/campaigns/nightly/2*Z/junit.xml
+      junit: results/campaigns/rashomon/2*Z/junit.xml

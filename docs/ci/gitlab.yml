@@ -1,4 +1,4 @@
-# Runs a campaign every night. Add this job to .gitlab-ci.yml, and create a schedule under Build > Pipeline schedules.
+# Tests a project every night. Add this job to .gitlab-ci.yml, and create a schedule under Build > Pipeline schedules.
 rashomon:
   # Build the Containerfile, and push the image to the registry of your project under this name.
   image:
@@ -17,14 +17,14 @@ rashomon:
   before_script:
     - rashomon doctor
   script:
-    - rashomon campaign campaigns/nightly.toml --tested-version "$CI_COMMIT_SHA"
+    - rashomon test --for 2h --keep-going --tested-version "$CI_COMMIT_SHA"
   # No violation was found, but a result is unknown: a warning.
   allow_failure:
     exit_codes: [2]
   # The history of findings, for the next night.
   cache:
     key: rashomon
-    paths: [results/campaigns/nightly/history.json]
+    paths: [results/campaigns/rashomon/history.json]
     when: always
   artifacts:
     when: always
@@ -32,4 +32,4 @@ rashomon:
     paths: [results/]
     reports:
       # The folder of a campaign has its start time as its name.
-      junit: results/campaigns/nightly/2*/junit.xml
+      junit: results/campaigns/rashomon/2*/junit.xml

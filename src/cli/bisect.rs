@@ -25,7 +25,8 @@ pub(crate) struct BisectArgs {
 }
 
 /// Bisects the run, and writes the result to a folder beside it.
-pub(crate) fn run(args: &BisectArgs) -> Result<ExitCode, Failure> {
+pub(crate) fn run(mut args: BisectArgs) -> Result<ExitCode, Failure> {
+    args.variation.resolve()?;
     let plan = args.variation.read_plan()?.plan;
     let (backend, _) = prepared_backend(&plan).map_err(Failure::Internal)?;
     args.variation.in_new_folder("bisected", |options| {

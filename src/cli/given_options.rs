@@ -8,6 +8,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 /// The options on the command line, by the names of their fields with dashes.
 ///
 /// Flatten it into the arguments of a command as their first field: clap removes each value that it has read.
+#[derive(Default)]
 pub(super) struct GivenOptions(Vec<String>);
 
 impl GivenOptions {

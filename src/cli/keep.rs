@@ -31,7 +31,7 @@ const SHRINK_PART: u32 = 3;
 
 const EXAMPLES: &str = "\
 Examples:
-  rashomon keep results/latest                               writes a file to regressions/
+  rashomon keep 3f9a1c                                       writes a file to regressions/
   rashomon keep results/latest regressions/lost-order.toml
   rashomon test regressions/lost-order.toml                  invalid until the bug is fixed
 
@@ -48,7 +48,8 @@ pub(crate) struct KeepArgs {
 }
 
 /// Shrinks the run, measures its variations, and writes the file.
-pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
+pub(crate) fn run(mut args: KeepArgs) -> Result<ExitCode, Failure> {
+    args.variation.resolve()?;
     let file = args.variation.read_plan()?;
     let saved = file.verdict().map_err(Failure::Input)?;
     let saved = saved
@@ -73,7 +74,7 @@ pub(crate) fn run(args: &KeepArgs) -> Result<ExitCode, Failure> {
 
         let start = Instant::now();
         let budget = options.budget(backend.capabilities());
-        let shrunk = smallest_plan(args, &*backend, &file, &signature, budget / SHRINK_PART);
+        let shrunk = smallest_plan(&args, &*backend, &file, &signature, budget / SHRINK_PART);
         let options = VariationOptions { budget: Some(budget.saturating_sub(start.elapsed())), ..options };
         let kept_test = failed_test(&saved, &signature);
         let had_quiet_periods = saved.goals.iter().any(|goal| goal.id == GoalId::Gap(Gap::QuietPeriods));

@@ -8,6 +8,7 @@ mod compare;
 mod completions;
 mod doctor;
 mod exit;
+mod finding;
 mod foreign_commands;
 mod given_options;
 mod help;
@@ -18,7 +19,9 @@ mod list;
 mod maelstrom;
 mod node;
 mod output;
+mod project;
 mod replay;
+mod run_argument;
 mod serve;
 mod show;
 mod shrink;
@@ -53,11 +56,11 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Test a system: run clients, inject faults, check the history
+    /// Test a project or a system: run clients, inject faults, check the history
     Test(Box<test::TestArgs>),
-    /// Describe your own system, from an example or a compose file
+    /// Create a project for your own system, from a template or a compose file
     Init(init::InitArgs),
-    /// Print, search and export the events of a run
+    /// Print a finding or a run, or search and export its events
     Show(show::ShowArgs),
     /// Repeat a run from its plan
     Replay(replay::ReplayArgs),
@@ -130,9 +133,9 @@ pub fn main() -> ExitCode {
         Command::Campaign(args) => campaign::run(&args),
         Command::Serve(args) => serve::run(&args),
         Command::Clean(args) => clean::run(&args),
-        Command::Shrink(args) => shrink::run(&args),
-        Command::Keep(args) => keep::run(&args),
-        Command::Bisect(args) => bisect::run(&args),
+        Command::Shrink(args) => shrink::run(args),
+        Command::Keep(args) => keep::run(args),
+        Command::Bisect(args) => bisect::run(args),
         Command::List(args) => Ok(list::run(&args)),
         Command::Doctor => doctor::command(),
         Command::Install(args) => install::run(&args),

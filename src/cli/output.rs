@@ -16,11 +16,19 @@ use rashomon_run::results::{RunFolder, read_rounds};
 /// The minimum and the maximum width of printed text.
 const COLUMNS: std::ops::RangeInclusive<usize> = 40..=100;
 
+/// ANSI codes for [`colored`].
+pub(crate) const RED: u8 = 31;
+pub(crate) const GREEN: u8 = 32;
+pub(crate) const YELLOW: u8 = 33;
+
+/// The default of `--out`.
+pub(crate) const DEFAULT_RESULTS: &str = "results";
+
 /// Options of all commands that run tests.
 #[derive(Args)]
 pub(crate) struct OutputArgs {
     /// Folder for the results
-    #[arg(long, help_heading = "Output", value_name = "FOLDER", default_value = "results")]
+    #[arg(long, help_heading = "Output", value_name = "FOLDER", default_value = DEFAULT_RESULTS)]
     pub(crate) out: PathBuf,
     /// Whether the verdict `unknown` exits with 2 instead of 0
     #[arg(long, help_heading = "Output", value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
@@ -31,6 +39,9 @@ pub(crate) struct OutputArgs {
     /// Only print the verdict and errors
     #[arg(long, help_heading = "Output", short)]
     pub(crate) quiet: bool,
+    /// Also print versions, latencies, hashes and statistics
+    #[arg(long, help_heading = "Output", short)]
+    pub(crate) verbose: bool,
 }
 
 /// Where the result of a run goes.
@@ -41,6 +52,7 @@ pub(crate) struct Output {
     pub(super) json: bool,
     /// Whether to print nothing but the verdict.
     pub(crate) quiet: bool,
+    pub(super) verbose: bool,
 }
 
 /// Prints a result for other programs.
@@ -53,8 +65,19 @@ pub(crate) fn print_json(result: &impl Serialize) {
 
 impl Output {
     pub(crate) fn new(args: &OutputArgs) -> Self {
-        let OutputArgs { out, fail_on_unknown, json, quiet } = args;
-        Self { folder: out.clone(), fail_on_unknown: *fail_on_unknown, json: *json, quiet: *quiet || *json }
+        let OutputArgs { out, fail_on_unknown, json, quiet, verbose } = args;
+        Self {
+            folder: out.clone(),
+            fail_on_unknown: *fail_on_unknown,
+            json: *json,
+            quiet: *quiet || *json,
+            verbose: *verbose,
+        }
+    }
+
+    /// With the folder for results relative to this one.
+    pub(super) fn below(self, parent: &Path) -> Self {
+        Self { folder: parent.join(&self.folder), ..self }
     }
 
     /// The folder for results.
@@ -82,7 +105,7 @@ impl Output {
             [("report", folder.report().display().to_string()), ("folder", folder.path().display().to_string())]
         });
         let paths: Vec<(&str, &str)> = paths.iter().flatten().map(|(name, path)| (*name, path.as_str())).collect();
-        let options = TerminalOptions { color: has_colors(), columns: columns(), paths: &paths };
+        let options = TerminalOptions { is_verbose: self.verbose, paths: &paths, ..terminal_options() };
         out!("{}", terminal_summary(verdict, rounds, &options));
     }
 
@@ -92,9 +115,19 @@ impl Output {
     }
 }
 
+/// For this terminal, without statistics and paths.
+pub(crate) fn terminal_options() -> TerminalOptions<'static> {
+    TerminalOptions { color: has_colors(), columns: columns(), is_verbose: false, paths: &[] }
+}
+
 /// Whether to print colours: standard output is a terminal, and the user did not disable colours (no-color.org).
 pub(crate) fn has_colors() -> bool {
     std::io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
+}
+
+/// The text in bold, in this color.
+pub(crate) fn colored(text: &str, color: u8) -> String {
+    format!("\x1b[1;{color}m{text}\x1b[0m")
 }
 
 /// The width of the terminal, limited to a readable range.

@@ -18,11 +18,12 @@ use rashomon_search::Tries;
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::given_options::GivenOptions;
 use crate::cli::output::{Output, OutputArgs, print_json};
+use crate::cli::run_argument::RunArgument;
 use crate::cli::{Failure, exit, single_run, tries};
 
 const EXAMPLES: &str = "\
 Examples:
-  rashomon replay results/latest
+  rashomon replay 3f9a1c                        repeat the shrunk run of a finding
   rashomon replay results/latest --tries 20     how often does the failure come back?
   rashomon replay results/latest --until 12.5s  stop there, for gdb (virtual time only)
 
@@ -36,7 +37,8 @@ signature.";
 pub(crate) struct ReplayArgs {
     #[command(flatten)]
     given: GivenOptions,
-    /// Folder of the run, or its plan.json
+    /// Id of a finding, or the folder of a run, or its plan.json
+    #[arg(value_name = "ID|RUN")]
     run: PathBuf,
     /// Run the commands of plans and descriptions that are not built in without asking
     #[arg(long)]
@@ -56,7 +58,8 @@ pub(crate) struct ReplayArgs {
 
 /// Runs the plan again. The verdict determines the exit code.
 pub(crate) fn run(args: &ReplayArgs) -> Result<ExitCode, Failure> {
-    let file = PlanFile::read(&args.run, &crate::BuiltInSystems).map_err(Failure::Input)?;
+    let run = RunArgument::resolve(&args.run).and_then(|argument| argument.best_run()).map_err(Failure::Input)?;
+    let file = PlanFile::read(&run, &crate::BuiltInSystems).map_err(Failure::Input)?;
     let output = Output::new(&args.output);
     if let Some(version) = file.other_version().filter(|_| !output.quiet) {
         errln!(

@@ -1,4 +1,4 @@
-//! `rashomon show`: prints, filters and exports the events of a run.
+//! `rashomon show`: prints a finding or the result of a run, and filters and exports the events of a run.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -9,20 +9,24 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
+use rashomon_campaign::SavedFinding;
 use rashomon_core::NodeId;
 use rashomon_events::{Event, Events, Kind};
 use rashomon_history::{History, history_file, read_history};
 use rashomon_plan::parse_duration;
-use rashomon_report::{TerminalOptions, export, printable, terminal_trail};
-use rashomon_run::results::read_events;
+use rashomon_report::{TerminalOptions, export, printable, printable_lines, terminal_summary, terminal_trail};
+use rashomon_run::results::{read_events, read_rounds, read_verdict};
 use rashomon_trail::{Tracer, events_of};
 
-use crate::cli::Failure;
-use crate::cli::output::{columns, has_colors, print_json};
+use crate::cli::output::{print_json, terminal_options};
+use crate::cli::run_argument::RunArgument;
+use crate::cli::{Failure, finding};
 
 const EXAMPLES: &str = "\
 Examples:
+  rashomon show 3f9a1c                           the screen of a finding
   rashomon show --grep o3 --word                 all events of results/latest with this word
+  rashomon show 3f9a1c --events                  all events of its shrunk run
   rashomon show RUN --node worker --from 1s --to 2s
   rashomon show RUN --kind file,loss --json      for jq
   rashomon show RUN --follow 12                  the trail of the value of #op-12
@@ -38,9 +42,15 @@ const MATCH_CHARS: usize = 80;
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct ShowArgs {
-    /// Folder of the run
-    #[arg(default_value = "results/latest")]
+    /// Id of a finding, or the folder of a run
+    #[arg(value_name = "ID|RUN", default_value = "results/latest")]
     run: PathBuf,
+    /// List the events of the run; each filter implies this
+    #[arg(long)]
+    events: bool,
+    /// Print the whole result of the run, with statistics
+    #[arg(long, short, conflicts_with_all = ["events", "Filter", "format", "follow"])]
+    verbose: bool,
     #[command(flatten)]
     filter: Filter,
     /// Follow the value that an operation writes, given by its number in #op-N
@@ -49,7 +59,7 @@ pub(crate) struct ShowArgs {
     /// Print long texts in full
     #[arg(long, group = "format")]
     full: bool,
-    /// Print one JSON object per event, with all recorded bytes
+    /// Print the finding as JSON, or one JSON object per event, with all recorded bytes
     #[arg(long, group = "format")]
     json: bool,
     /// Write the messages to a new capture file for Wireshark
@@ -60,7 +70,7 @@ pub(crate) struct ShowArgs {
     perfetto: Option<PathBuf>,
 }
 
-#[derive(Args)]
+#[derive(Args, Default, PartialEq)]
 struct Filter {
     /// Only events with this text
     #[arg(long, value_name = "TEXT")]
@@ -90,7 +100,41 @@ pub(crate) fn run(args: &ShowArgs) -> Result<ExitCode, Failure> {
 }
 
 fn show(args: &ShowArgs) -> Result<()> {
-    let (history, mut events) = read(&args.run)?;
+    let is_exported = args.pcap.is_some() || args.perfetto.is_some();
+    let is_about_events =
+        args.events || args.full || is_exported || args.follow.is_some() || args.filter != Filter::default();
+    match RunArgument::resolve(&args.run)? {
+        RunArgument::Finding(saved) if !is_about_events && !args.verbose => print_finding(*saved, args.json),
+        argument if is_about_events || args.json => return show_events(&argument.best_run()?, args),
+        argument => print_result(&run_folder(&argument.best_run()?)?, args.verbose)?,
+    }
+    Ok(())
+}
+
+fn print_finding(SavedFinding { mut finding, folder }: SavedFinding, is_json: bool) {
+    finding.explanation = Some(finding.explain(&folder));
+    if is_json {
+        return print_json(&finding);
+    }
+    finding::print(&finding, &folder);
+    if finding.fails() {
+        outln!(
+            "\nTo set it aside, add the link to its ticket, and copy this to rashomon.toml or to a file for --known:\n"
+        );
+        outln!("{}", printable_lines(&finding.known_block()));
+    }
+}
+
+fn print_result(run: &Path, is_verbose: bool) -> Result<()> {
+    let verdict = read_verdict(run).context("the run has no result: list its events with --events")?;
+    let report = run.join("report.html").display().to_string();
+    let options = TerminalOptions { is_verbose, paths: &[("report", &report)], ..terminal_options() };
+    out!("{}", terminal_summary(&verdict, &read_rounds(run), &options));
+    Ok(())
+}
+
+fn show_events(run: &Path, args: &ShowArgs) -> Result<()> {
+    let (history, mut events) = read(&run_folder(run)?)?;
     if let Some(index) = args.follow {
         return follow(&Tracer::new(&history, &events), index, args.json);
     }
@@ -118,15 +162,19 @@ fn show(args: &ShowArgs) -> Result<()> {
     }
 }
 
-fn read(run: &Path) -> Result<(History, Events)> {
+fn run_folder(run: &Path) -> Result<PathBuf> {
     let folder = run.canonicalize().ok().filter(|folder| folder.join("plan.json").exists());
-    let folder =
-        folder.with_context(|| format!("{} is not a run directory: use a folder with a plan.json", run.display()))?;
-    let history = match history_file(&folder).and_then(|file| read_history(&file)) {
+    folder.with_context(|| {
+        format!("{} is not a run directory: use the id of a finding, or a folder with a plan.json", run.display())
+    })
+}
+
+fn read(folder: &Path) -> Result<(History, Events)> {
+    let history = match history_file(folder).and_then(|file| read_history(&file)) {
         Err(rashomon_history::HistoryError::Empty { .. }) => History::default(),
         history => history?,
     };
-    Ok((history, read_events(&folder)?))
+    Ok((history, read_events(folder)?))
 }
 
 fn follow(tracer: &Tracer<'_>, index: u64, is_json: bool) -> Result<()> {
@@ -136,7 +184,7 @@ fn follow(tracer: &Tracer<'_>, index: u64, is_json: bool) -> Result<()> {
     if is_json {
         print_json(&trail);
     } else {
-        out!("{}", terminal_trail(&trail, &TerminalOptions { color: has_colors(), columns: columns(), paths: &[] }));
+        out!("{}", terminal_trail(&trail, &terminal_options()));
     }
     Ok(())
 }

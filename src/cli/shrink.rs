@@ -3,24 +3,29 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use rashomon_campaign::ShrunkRun;
 use rashomon_plan::Environment;
 use rashomon_report::describe::clip;
 use rashomon_report::{TerminalOptions, VerdictFile, printable, terminal_summary};
 use rashomon_run::results::{RunFolder, read_rounds};
 use rashomon_run::{RunOutcome, prepared_backend};
 use rashomon_search::shrink::{
-    Confirmation, FINAL_TRIES, SHRUNK_SUFFIX, ShrinkEvent, Shrunk, Size, find_simulated, shrink,
+    Confirmation, FINAL_TRIES, SHRUNK_SUFFIX, ShrinkEvent, Shrunk, Size, find_causes, find_simulated, shrink,
 };
-use rashomon_search::{Rate, TryResult};
+use rashomon_search::{Rate, TryResult, VariationOptions};
 
-use crate::cli::output::{columns, has_colors};
+use crate::cli::output::terminal_options;
+use crate::cli::run_argument::RunArgument;
 use crate::cli::variation::{CUT_SHORT, VariationArgs};
-use crate::cli::{Failure, tries};
+use crate::cli::{Failure, finding, tries};
+
+/// Afterwards, this part of the time limit is added for the experiments that find the causes.
+const EXPERIMENT_PART: u32 = 4;
 
 const EXAMPLES: &str = "\
 Examples:
-  rashomon test raft --simulate --bug RR-01 --count 1000     stops at the first violation
-  rashomon shrink results/latest                             makes that run smaller
+  rashomon shrink 3f9a1c           continues where the search has stopped shrinking this finding
+  rashomon shrink results/latest   makes the last failed run smaller
 
 Operations, clients, faults, nodes and network delays that the violation does not need are removed, and times are shortened. The \
 failure must keep its signature. A smaller run is a different run, so other seeds are tried, too.
@@ -36,13 +41,29 @@ pub(crate) struct ShrinkArgs {
 }
 
 /// Shrinks the run, and writes the result to a folder beside it.
-pub(crate) fn run(args: &ShrinkArgs) -> Result<ExitCode, Failure> {
-    let file = args.variation.read_plan()?;
+pub(crate) fn run(mut args: ShrinkArgs) -> Result<ExitCode, Failure> {
+    let argument = args.variation.resolve()?;
+    // The search may have shrunk its finding in part.
+    let file = args.variation.read_plan_of(&argument.best_run().map_err(Failure::Input)?)?;
     let saved = file.verdict().map_err(Failure::Input)?;
     let (backend, children) = prepared_backend(&file.plan).map_err(Failure::Internal)?;
     args.variation.in_new_folder(SHRUNK_SUFFIX, |options| {
         let shrunk = shrink(&*backend, &file.plan, saved.as_ref(), options, print_event)?;
+        let budget = Some(options.budget(backend.capabilities()) / EXPERIMENT_PART);
+        let causes = find_causes(&*backend, &shrunk, VariationOptions { budget, ..options });
+        if let RunArgument::Finding(mut saved) = argument
+            && let Some(run) = ShrunkRun::new(&saved.finding, options.folder.path(), &shrunk, causes.clone())
+        {
+            if let Err(error) = saved.save_shrunk_run(run) {
+                errln!("warning: `rashomon show` will not have this result: {error:#}");
+            }
+            finding::print(&saved.finding, &saved.folder);
+            return Ok(ExitCode::SUCCESS);
+        }
         print_result(&shrunk, options.folder);
+        if let Some(causes) = causes.describe() {
+            outln!("  needs     {}", printable(&causes));
+        }
         if !backend.capabilities().repeats_exactly {
             let simulation = rashomon_run::backend(Environment::Simulation, &children);
             if let Some(command) = find_simulated(&*simulation, &file.plan, &shrunk.signature, options) {
@@ -95,8 +116,7 @@ fn print_verdict(verdict: &VerdictFile, folder: &RunFolder) {
     let rounds = read_rounds(folder.path());
     let report = folder.report().display().to_string();
     let folder = folder.path().display().to_string();
-    let options =
-        TerminalOptions { color: has_colors(), columns: columns(), paths: &[("report", &report), ("folder", &folder)] };
+    let options = TerminalOptions { paths: &[("report", &report), ("folder", &folder)], ..terminal_options() };
     outln!("{}", terminal_summary(verdict, &rounds, &options));
 }
 

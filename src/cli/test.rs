@@ -1,4 +1,4 @@
-//! `rashomon test`: one run, or several.
+//! `rashomon test`: one run of a system, or several. [`project`] is the command without a system.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -14,13 +14,16 @@ use rashomon_search::random_plan;
 
 use crate::BuiltInSystems;
 use crate::cli::campaign::{self, SeriesArgs};
+use crate::cli::given_options::GivenOptions;
 use crate::cli::output::{Output, OutputArgs};
-use crate::cli::{Failure, install, single_run};
+use crate::cli::{Failure, install, project, single_run};
 
 const EXAMPLES: &str = "\
 Examples:
+  rashomon test                                 test your project (see `rashomon init`)
   rashomon test etcd --simulate --for 10m       search for bugs; failures repeat exactly
-  rashomon test ./my-server.toml                test your own server (see `rashomon init`)
+  rashomon test --for 2h --keep-going           search longer, as in a nightly job
+  rashomon test ./my-server.toml                make one run of your own server
   rashomon test regressions/lost-write.toml     run a test that `rashomon keep` has saved
   rashomon test raft --bug RR-01                find a planted bug in our Raft store
   rashomon test redis --nemesis power,disk      cut the power, and let disks fail
@@ -36,11 +39,14 @@ it determines everything, and also chooses the options that you leave out.";
 // The help lists the options of a run first.
 #[command(after_help = EXAMPLES, next_display_order = 100)]
 pub(crate) struct TestArgs {
-    /// Built-in system, description file, or regression test
+    #[command(flatten)]
+    pub(super) given: GivenOptions,
+    /// Built-in system, description file, or regression test [default: the project]
+    ///
+    /// A project is the current folder or a parent, if it has a rashomon.toml. Its tests in regressions/ run first, and then the searches in that file.
     ///
     /// `rashomon list systems` shows the built-in systems. NAME@VERSION selects a version.
-    #[arg(default_value = "raft")]
-    pub(super) system: String,
+    pub(super) system: Option<String>,
     /// Random seed [default: random]
     #[arg(long, value_name = "N")]
     pub(super) seed: Option<u64>,
@@ -50,6 +56,8 @@ pub(crate) struct TestArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) count: Option<u64>,
     /// Start new runs for this long, such as 10m
+    ///
+    /// In a project, this replaces `for` in rashomon.toml.
     #[arg(long = "for", value_name = "DURATION")]
     pub(super) duration: Option<Length>,
     /// Number of simulated runs at the same time [default: all cores]
@@ -65,8 +73,9 @@ pub(crate) struct TestArgs {
 
 /// Makes one run, or a swarm of them, and returns the exit code of the verdict.
 pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
+    let Some(system) = &args.system else { return project::run(args) };
     let seed = args.seed.unwrap_or_else(random_seed);
-    let mut options = args.run.test_options(&args.system, seed, &BuiltInSystems).map_err(Failure::Input)?;
+    let mut options = args.run.test_options(system, seed, &BuiltInSystems).map_err(Failure::Input)?;
     // Nobody should wait for a download only to learn that an option is wrong.
     options.check().map_err(|error| Failure::Input(error.into()))?;
     if args.threads.is_some_and(|threads| threads > 1) && !Capabilities::of(options.environment).repeats_exactly {
@@ -85,11 +94,15 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
     }
     let variations = options.regression_test.as_ref().map(|test| test.runs());
     if !args.is_series() && variations.is_none() {
+        if args.series.asks_for_shrinking() {
+            let advice = "add --count or --for, or run `rashomon shrink` afterwards";
+            return Err(Failure::Input(anyhow!("--shrink-time does not apply to a single run: {advice}")));
+        }
         exclude_unavailable_faults(&mut options);
         let plan = random_plan(&options, seed).map_err(|error| Failure::Input(error.into()))?;
         return single_run::run(&plan, &output, |_| {});
     }
-    let duration = args.duration.map(|Length(ms)| Duration::from_millis(ms));
+    let duration = args.duration();
     let count = if duration.is_some() { args.count } else { args.count.or(variations).or(Some(1)) };
     let first_seed = args.seed.or(options.regression_test.as_ref().map(|test| test.first_seed()));
     let swarm = SwarmSource { options, count, duration, keep_going: args.run.keep_going };
@@ -101,8 +114,14 @@ pub(crate) fn run(args: &TestArgs) -> Result<ExitCode, Failure> {
 }
 
 impl TestArgs {
+    /// The value of `--for`.
+    pub(super) fn duration(&self) -> Option<Duration> {
+        self.duration.map(|Length(ms)| Duration::from_millis(ms))
+    }
+
     /// With an option such as `--known`, one run is a series, too.
     fn is_series(&self) -> bool {
-        self.count.is_some_and(|count| count > 1) || self.duration.is_some() || self.series != SeriesArgs::default()
+        let has_count = self.count.is_some_and(|count| count > 1 || self.series.asks_for_shrinking());
+        has_count || self.duration.is_some() || self.series.needs_summary()
     }
 }

@@ -13,6 +13,7 @@ use rashomon_search::{VariationError, VariationOptions};
 use crate::cli::Failure;
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::given_options::GivenOptions;
+use crate::cli::run_argument::RunArgument;
 
 pub(super) const CUT_SHORT: &str = "The search ended early. A longer --time-budget may find a better result.";
 
@@ -20,7 +21,8 @@ pub(super) const CUT_SHORT: &str = "The search ended early. A longer --time-budg
 pub(super) struct VariationArgs {
     #[command(flatten)]
     given: GivenOptions,
-    /// Folder of a run that failed, or its plan.json
+    /// Id of a finding, or the folder of a run that failed
+    #[arg(value_name = "ID|RUN")]
     run: PathBuf,
     /// Use the failure of the run whose signature contains this text [default: its main failure]
     #[arg(long, value_name = "TEXT")]
@@ -37,14 +39,29 @@ pub(super) struct VariationArgs {
 }
 
 impl VariationArgs {
-    /// The folder or the plan, as the user has named it.
+    /// Replaces the id of a finding with the folder of its run, and selects its failure. Returns what the user has named.
+    pub(super) fn resolve(&mut self) -> Result<RunArgument, Failure> {
+        let argument = RunArgument::resolve(&self.run).map_err(Failure::Input)?;
+        self.run = argument.original_run().map_err(Failure::Input)?;
+        if self.signature.is_none() {
+            self.signature = argument.signature().map(ToString::to_string);
+        }
+        Ok(argument)
+    }
+
+    /// The folder or the plan.
     pub(super) fn run(&self) -> &Path {
         &self.run
     }
 
     /// Reads the plan, and lets the user agree to its commands.
     pub(super) fn read_plan(&self) -> Result<PlanFile, Failure> {
-        let file = PlanFile::read(&self.run, &crate::BuiltInSystems).map_err(Failure::Input)?;
+        self.read_plan_of(&self.run)
+    }
+
+    /// The same for another run, such as an earlier result.
+    pub(super) fn read_plan_of(&self, run: &Path) -> Result<PlanFile, Failure> {
+        let file = PlanFile::read(run, &crate::BuiltInSystems).map_err(Failure::Input)?;
         // For a system with a simulation, `shrink` also searches there.
         let is_parallel =
             Capabilities::of(file.plan.environment).repeats_exactly || file.plan.system.simulator().is_some();

@@ -16,10 +16,13 @@ fn rejected(arguments: &str, expected_texts: &[&str]) {
 #[test]
 fn unknown_names_list_the_known_ones() {
     rejected("reft", &["reft", "raft"]);
-    rejected("--workload regster", &["regster", "register, append, set"]);
-    rejected("--nemesis partition,meteor", &["meteor", "partition", "kill", "pause"]);
-    rejected("--simulate --nemesis kill,wipe", &["the fault wipe has no effect on raft", "partition, kill, pause"]);
-    rejected("--bug RR-99", &["RR-99", "RR-01"]);
+    rejected("raft --workload regster", &["regster", "register, append, set"]);
+    rejected("raft --nemesis partition,meteor", &["meteor", "partition", "kill", "pause"]);
+    rejected(
+        "raft --simulate --nemesis kill,wipe",
+        &["the fault wipe has no effect on raft", "partition, kill, pause"],
+    );
+    rejected("raft --bug RR-99", &["RR-99", "RR-01"]);
     rejected("raft --bug LK-01", &["LK-01 is a bug of lock", "rashomon test lock --bug LK-01"]);
     rejected("raft --simulate --bug LK-01", &["rashomon test lock --simulate --bug LK-01"]);
     rejected("txn --workload register", &["txn does not support", "bank"]);
@@ -28,13 +31,13 @@ fn unknown_names_list_the_known_ones() {
 
 #[test]
 fn numbers_out_of_range_name_the_range() {
-    rejected("--nodes 0", &["0", "use 1 to 9"]);
-    rejected("--nodes many", &["many"]);
-    rejected("--nodes 1 --nemesis partition", &["partition needs at least two nodes"]);
-    rejected("--time-limit soon", &["soon", "30s"]);
-    rejected("--time-limit 10ms", &["at least 1s"]);
-    rejected("--fault-duration 28s", &["28000 ms", "no fault fits", "30000 ms"]);
-    rejected("--fault-gap 31s", &["31000 ms", "no fault fits", "30000 ms"]);
+    rejected("raft --nodes 0", &["0", "use 1 to 9"]);
+    rejected("raft --nodes many", &["many"]);
+    rejected("raft --nodes 1 --nemesis partition", &["partition needs at least two nodes"]);
+    rejected("raft --time-limit soon", &["soon", "30s"]);
+    rejected("raft --time-limit 10ms", &["at least 1s"]);
+    rejected("raft --fault-duration 28s", &["28000 ms", "no fault fits", "30000 ms"]);
+    rejected("raft --fault-gap 31s", &["31000 ms", "no fault fits", "30000 ms"]);
 }
 
 #[test]
@@ -76,10 +79,11 @@ fn an_option_that_would_be_ignored_is_an_error() {
     rejected("postgres --workload bank --consistency read-committed", &["allows every"]);
     rejected("lock --consistency linearizable", &["--consistency linearizable"]);
     rejected("postgres --workload bank --consistency strict-serializable", &["bank can't be checked"]);
-    rejected("--nemesis none --fault-gap 1s", &["--fault-gap does not apply"]);
-    rejected("--simulate --nemesis none --fault-target leader", &["--fault-target does not apply"]);
+    rejected("raft --nemesis none --fault-gap 1s", &["--fault-gap does not apply"]);
+    rejected("raft --simulate --nemesis none --fault-target leader", &["--fault-target does not apply"]);
     rejected("redis --hosts localhost:1 --fault-duration 1s", &["--fault-duration does not apply"]);
-    rejected("--threads 2", &["--threads", "--simulate"]);
+    rejected("raft --shrink-time 1m", &["--shrink-time does not apply to a single run", "--count"]);
+    rejected("raft --threads 2", &["--threads", "--simulate"]);
     rejected("raft --hosts localhost:1 --bug RR-01", &["--bug", "--hosts"]);
     rejected("redis --hosts localhost:1 --set appendfsync=no", &["--set appendfsync", "--hosts"]);
     rejected("redis --hosts localhost:1 --binary redis-server=/bin/sh", &["--binary", "Rashomon starts"]);

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use rashomon_testing::shifted_seed;
 
-use crate::rashomon::{BINARY, FIXED_CLOCK, can_build_sandboxes, can_install, has, has_fuse};
+use crate::rashomon::{BINARY, TEST_VARIABLES, can_install, has, has_fuse};
 
 /// A command, and the exit codes that its comment promises.
 struct Documented {
@@ -34,6 +34,10 @@ fn commands(document: &str) -> Vec<Documented> {
 /// The same command with less to do. Commands that must find something keep their time.
 fn shorten(command: &str, finds_nothing: bool) -> String {
     let mut command = command.replace("--count 10000", "--count 100");
+    if command == "rashomon test redis --simulate --for 10m" {
+        // Without these hints, the search takes about a minute of CPU time.
+        command += " --workload append-txn --set value_bytes=300000 --nemesis power:torn --fault-when large-sync --time-limit 5s";
+    }
     if command.starts_with("rashomon shrink") {
         command += " --time-budget 5s";
     }
@@ -52,7 +56,7 @@ fn run(folder: &Path, command: &str) -> (Option<i32>, String) {
     let output = Command::new("sh")
         .args(["-c", command])
         .current_dir(folder)
-        .envs(FIXED_CLOCK)
+        .envs(TEST_VARIABLES)
         .env("PATH", path)
         .output()
         .unwrap();
@@ -82,13 +86,6 @@ fn run_all(folder: &Path, document: &str, min: usize) {
 fn every_command_of_the_tutorial_works() {
     if cfg!(target_arch = "x86_64") && has_fuse() && can_install("redis") {
         run_all(tempfile::tempdir().unwrap().path(), "docs/guides/tutorial.md", 4);
-    }
-}
-
-#[test]
-fn the_example_of_the_guide_to_your_server_works() {
-    if can_build_sandboxes() {
-        run_all(tempfile::tempdir().unwrap().path(), "docs/guides/your-server.md", 3);
     }
 }
 
@@ -152,7 +149,13 @@ fn every_command_of_the_readme_works() {
 /// The arguments of this program in a line of a pipeline.
 fn arguments(line: &str) -> Option<String> {
     let (_, rest) = line.split_once("rashomon ").or_else(|| line.split_once("args: "))?;
-    Some(rest.split('\'').next()?.replace("${{ matrix.shard }}", "1").replace(['[', ',', ']'], " "))
+    Some(
+        rest.split('\'')
+            .next()?
+            .replace("${{ matrix.shard }}", "1")
+            .replace("$CI_NODE_INDEX", "1")
+            .replace(['[', ',', ']'], " "),
+    )
 }
 
 #[test]

@@ -6,7 +6,7 @@ use crate::rashomon::{Run, split};
 
 /// The first failing simulated run from this seed on. Some bugs also fail in other ways with other seeds.
 fn failure(seed: u64, arguments: &str) -> Run {
-    let run = Run::of(&format!("{arguments} --simulate --seed {seed} --count 1000"));
+    let run = Run::of(&format!("{arguments} --simulate --seed {seed} --count 1000 --threads 1"));
     run.expect_verdict("invalid", 1);
     run
 }

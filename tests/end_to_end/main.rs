@@ -83,6 +83,7 @@ mod shrink;
 mod signatures;
 mod simulation;
 mod stop;
+mod templates;
 mod tls;
 mod unprivileged;
 mod values;

@@ -2,9 +2,8 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
-use crate::rashomon::{BINARY, CommandOutput, Run, has, run_rashomon};
+use crate::rashomon::{CommandOutput, Run, has};
 
 /// Runs an example without and with one of its bugs, which these faults show.
 fn expect_bug(example: &str, bug: &str, faults: &[&str]) {
@@ -38,38 +37,13 @@ fn a_server_and_its_client_are_built_before_the_run() {
 }
 
 #[test]
-fn init_creates_a_test_that_is_valid_in_every_language() {
-    let folder = tempfile::tempdir().unwrap();
-    let languages =
-        [("python", "python3"), ("http", "python3"), ("javascript", "node"), ("go", "go"), ("rust", "cargo")];
-    for (language, program) in languages {
-        let project = folder.path().join(format!("my-{language}"));
-        let project = project.to_str().unwrap();
-        let created = run_rashomon(&["init", project, "--language", language]);
-        created.expect_code(0);
-        let next = created.stdout.lines().last().unwrap().trim();
-        assert_eq!(next, format!("rashomon test {project}/my-{language}.toml --time-limit 10s"));
-        if !has(&["python3", program]) {
-            continue;
+fn the_clients_in_other_languages_work() {
+    for (example, program) in [("javascript", "node"), ("rust-client", "cargo")] {
+        if has(&["python3", program]) {
+            let run = Run::of(&format!("examples/{example}/kv.toml --time-limit 5s --rate 60 --seed 1"));
+            run.expect_verdict("valid", 0);
         }
-        let mut shell = Command::new("sh");
-        let next = next.replacen("rashomon", BINARY, 1).replace("10s", "5s --rate 60");
-        shell.args(["-c", &format!("{next} --seed 1 \"$@\""), "sh"]);
-        Run::by(shell, &[]).expect_verdict("valid", 0);
     }
-}
-
-#[test]
-fn init_changes_no_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let project = folder.path().join("kv");
-    fs::create_dir(&project).unwrap();
-    fs::write(project.join("server.py"), "precious").unwrap();
-    run_rashomon(&["init", project.to_str().unwrap()]).expect_error(254, &["server.py exists already"]);
-    assert_eq!(fs::read_dir(&project).unwrap().count(), 1, "nothing was written");
-    assert_eq!(fs::read_to_string(project.join("server.py")).unwrap(), "precious");
-    let output = run_rashomon(&["init", folder.path().join("My KV").to_str().unwrap()]);
-    output.expect_error(254, &["\"My KV\" can't be a name"]);
 }
 
 /// A server without a cluster, which returns 1 for every read.

@@ -18,13 +18,14 @@ use crate::once::once;
 /// The binary under test.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rashomon");
 
-/// With this variable, a seed gives the same run in virtual time on every day.
-pub(crate) const FIXED_CLOCK: [(&str, &str); 1] = [("RASHOMON_CLOCK_START", "2027-01-15T08:00:00Z")];
+/// With these variables, a seed gives the same run in virtual time on every day, and a search only shrinks on request.
+pub(crate) const TEST_VARIABLES: [(&str, &str); 2] =
+    [("RASHOMON_CLOCK_START", "2027-01-15T08:00:00Z"), ("RASHOMON_SHRINK_TIME", "0s")];
 
 /// A command of the binary. For benchmarks and screenshots, `RASHOMON_RELEASE` names the optimized one.
 pub(crate) fn rashomon(arguments: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("RASHOMON_RELEASE").unwrap_or_else(|| BINARY.into()));
-    command.args(arguments).envs(FIXED_CLOCK);
+    command.args(arguments).envs(TEST_VARIABLES);
     command
 }
 
@@ -145,7 +146,7 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    /// Runs `rashomon test` with these arguments and a separate results folder.
+    /// Runs `rashomon test` with these arguments, `--verbose`, and a separate results folder.
     pub(crate) fn new(arguments: &[&str]) -> Self {
         Self::by(rashomon(&["test"]), arguments)
     }
@@ -163,8 +164,8 @@ impl Run {
     /// Like [`Run::new`], with a command that passes its arguments to `rashomon test`.
     pub(crate) fn by(mut command: Command, arguments: &[&str]) -> Self {
         let results = tempfile::tempdir().expect("room on the disk");
-        command.envs(FIXED_CLOCK);
-        Self { output: command.args(arguments).arg("--out").arg(results.path()).finish(), results }
+        command.envs(TEST_VARIABLES);
+        Self { output: command.args(arguments).args(["--verbose", "--out"]).arg(results.path()).finish(), results }
     }
 
     pub(crate) fn folder(&self) -> PathBuf {

@@ -280,7 +280,7 @@ fn a_series_shrinks_its_finding_to_the_order_that_was_lost() {
     let Some(shop) = Shop::with_faults(&["partition", "pause"], "--count 1 --threads 1 --shrink-time 1h") else {
         return;
     };
-    shop.run.output.expect_printed(1, &["shrunk    2 operations", "1 fault", "rashomon keep "]);
+    shop.run.output.expect_printed(1, &["shrunk to 2 operations", "1 fault", "rashomon keep "]);
     let campaign = shop.run.folder().ancestors().nth(3).unwrap().to_owned();
     let summary = read_json(&campaign.join("summary.json"));
     let folder = summary["findings"][0]["shrunk"]["folder"].as_str().unwrap();

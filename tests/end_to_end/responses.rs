@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::rashomon::{Run, has, run_rashomon};
+use crate::rashomon::{Run, has};
 
 const SHORT: [&str; 4] = ["--time-limit", "2s", "--nemesis", "none"];
 
@@ -73,7 +73,10 @@ fn a_response_to_another_call_is_reported() {
     }
     let folder = tempfile::tempdir().unwrap();
     let project = folder.path().join("kv");
-    assert_eq!(run_rashomon(&["init", project.to_str().unwrap()]).code, Some(0));
+    fs::create_dir(&project).unwrap();
+    for name in ["kv.toml", "server.py", "client.py"] {
+        fs::copy(format!("examples/python/{name}"), project.join(name)).unwrap();
+    }
     let client = project.join("client.py");
     let text = fs::read_to_string(&client).unwrap();
     let print = "    print(json.dumps(call), flush=True)";

@@ -117,7 +117,7 @@ fn results_that_cant_be_written_are_an_internal_error_and_leave_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
     fs::write(&file, "in the way").unwrap();
-    let output = run_rashomon(&["test", "--time-limit", "1s", "--out", file.to_str().unwrap()]);
+    let output = run_rashomon(&["test", "raft", "--time-limit", "1s", "--out", file.to_str().unwrap()]);
     output.expect_code(255);
     assert_eq!(output.stderr.lines().count(), 1, "{}", output.stderr);
     assert!(output.stderr.contains("results folder"), "{}", output.stderr);

@@ -58,7 +58,7 @@ fn a_swarm_stops_at_the_first_violation_and_prints_the_command_that_repeats_it()
     let swarm = simulate("--seed 1 --count 2000 --bug RR-02 --threads 1");
     let text = &swarm.output.stdout;
     assert_eq!(swarm.output.code, Some(1), "{text}");
-    let command = text.lines().find_map(|line| line.strip_prefix("  smallest  ")).expect("the command is printed");
+    let command = text.lines().find_map(|line| line.strip_prefix("  found by    ")).expect("the command is printed");
     let again = Run::new(&split(command)[2..]);
     again.output.expect_code(1);
     let [first, second] = [&swarm, &again].map(|run| fs::read(run.folder().join("history.jsonl")).expect("a history"));

@@ -8,7 +8,7 @@ use rashomon_testing::{not_run, or_not_run};
 use tempfile::TempDir;
 
 use crate::once::once;
-use crate::rashomon::{BINARY, FIXED_CLOCK, Finish, Run, can_build_sandboxes};
+use crate::rashomon::{BINARY, Finish, Run, TEST_VARIABLES, can_build_sandboxes};
 
 const USER: &str = "rashomon-test";
 
@@ -63,7 +63,7 @@ impl OrdinaryUser {
         // The search path of an ordinary user, without the folders of the administrator.
         command
             .args(["-c", &script, "bash"])
-            .envs(FIXED_CLOCK)
+            .envs(TEST_VARIABLES)
             .env("PATH", "/usr/local/bin:/usr/bin:/bin")
             .current_dir(self.folder.path());
         command

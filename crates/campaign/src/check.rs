@@ -29,6 +29,7 @@ pub fn check(combinations: &mut [Combination], file_folder: &Path, systems: &dyn
                 };
                 let is_random = has_choice && !combination.has_option("workload");
                 combination.workload = (!is_random).then(|| plan.workload.to_string());
+                plan.system.name().clone_into(&mut combination.plain_system_name);
                 combination.system_name = is_file(&combination.system).then(|| plan.system.name_with_version());
             }
             Err(text) => {

@@ -5,7 +5,9 @@ use std::fmt;
 use std::path::PathBuf;
 
 use rashomon_plan::{Rate, quote};
+use rashomon_report::Signature;
 use rashomon_run::FileNames;
+use rashomon_search::FindingId;
 use serde::{Deserialize, Serialize};
 
 /// The longest readable part of an id.
@@ -23,6 +25,9 @@ pub struct Combination {
     /// The name in the description of the system, if `system` is the path of a file and no other one has this name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system_name: Option<String>,
+    /// The name of the system without its version, however the file or the command has named it. It is part of the ids of findings.
+    #[serde(default)]
+    pub plain_system_name: String,
     /// The workload. `None` if each simulated run chooses one at random.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<String>,
@@ -146,6 +151,7 @@ impl Combination {
         Self {
             id,
             name,
+            plain_system_name: system.clone(),
             system,
             system_name: None,
             workload: None,
@@ -177,6 +183,12 @@ impl Combination {
     #[must_use]
     pub fn system_name(&self) -> &str {
         self.system_name.as_deref().unwrap_or(&self.system)
+    }
+
+    /// The id of a failure in its runs.
+    #[must_use]
+    pub fn finding_id(&self, signature: &Signature) -> FindingId {
+        FindingId::new(&self.plain_system_name, signature)
     }
 
     /// What is tested, for people: like the name, but with the name of the system instead of its file, and with the default workload.

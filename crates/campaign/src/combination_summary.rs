@@ -61,6 +61,9 @@ pub struct CombinationSummary {
     /// The runs whose observation was broken, by the kind of problem.
     #[serde(default)]
     pub trust_problems: BTreeMap<Untrusted, Occurrences>,
+    /// The runs that are only unknown because they have missed a goal.
+    #[serde(default)]
+    pub thin_runs: Occurrences,
     /// One sentence for each thing that the runs did not test.
     #[serde(default)]
     pub not_tested: Vec<String>,
@@ -93,7 +96,7 @@ impl CombinationSummary {
         history: &FailureHistory,
         stopped: Option<Stopped>,
     ) -> Self {
-        let known = &plan.known.for_test(combination.regression_test());
+        let known = &plan.known_in(combination);
         let series = series(combination, records, known, stopped);
         let is_expected = |run: &CampaignRun| run.outcome == RunStatus::Invalid && !is_other_failure(run, combination);
         let outcome = outcome(combination, &series, records.of(combination).any(is_expected));
@@ -122,6 +125,7 @@ impl CombinationSummary {
             faults: series.faults,
             scenarios: series.scenarios,
             trust_problems: series.trust_problems,
+            thin_runs: series.thin_runs,
             findings: series.findings,
             seconds: series.seconds,
         };
@@ -132,7 +136,7 @@ impl CombinationSummary {
         {
             if !records.loaded(combination).is_incomplete {
                 summary.outcome = Outcome::Violation;
-                summary.explanation = explain_earlier(earlier);
+                summary.explanation = explain_earlier(earlier, combination);
                 summary.first_seen = Some(earlier.first_seen.clone());
                 summary.first_failure = None;
             } else if outcome == Outcome::Passed {
@@ -182,6 +186,10 @@ impl CombinationSummary {
         rows.extend(self.code.as_ref().map(|code| ("code", code.reached())));
         for (kind, Occurrences { runs, seed, text }) in &self.trust_problems {
             rows.push(("untrusted", format!("{kind}, in {} (seed {seed}: {text})", counted(*runs as usize, "run"))));
+        }
+        if let Occurrences { runs: runs @ 1.., seed, text } = &self.thin_runs {
+            let runs = counted(*runs as usize, "run");
+            rows.push(("unknown", format!("{runs} did too little to pass alone, such as seed {seed}: {text}")));
         }
         // A search that has ended at its first finding was not meant to be complete.
         if self.outcome != Outcome::Violation || self.runs.not_run == 0 {
@@ -328,10 +336,12 @@ fn explain_missing(combination: &Combination, missing: u64, stopped: Option<Stop
     }
 }
 
-fn explain_earlier(failure: &PastFailure) -> String {
+fn explain_earlier(failure: &PastFailure, combination: &Combination) -> String {
     let seed = failure.seeds.last().map_or(String::new(), |seed| format!(" with seed {seed}"));
     format!(
-        "an earlier run{seed} found a violation in the same version ({}): {}. If that was a false alarm, remove it from the history file of the campaign",
-        failure.last_seen.started_at, failure.summary
+        "an earlier run{seed} found a violation in the same version (finding {}, {}): {}. If that was a false alarm, remove it from the history file of the campaign",
+        combination.finding_id(&failure.signature),
+        failure.last_seen.started_at,
+        failure.summary
     )
 }

@@ -1,24 +1,31 @@
 //! The findings of all combinations, as one list.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rashomon_report::describe::{count, counted};
-use rashomon_search::Finding;
+use rashomon_report::{Explanation, Signature};
+use rashomon_search::shrink::{Causes, Confirmation, Shrunk};
+use rashomon_search::{Finding, FindingId};
 use serde::{Deserialize, Serialize};
 
-use crate::{CampaignPlan, CombinationSummary, Expectation, FailureHistory, Occurrence};
+use crate::{CampaignPlan, CombinationSummary, Expectation, FailureHistory, Occurrence, Symptom};
 
-/// All failures of one system with the same signature.
+/// The failures of one system that most likely have the same cause.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CampaignFinding {
+    /// It follows from the system and the signature.
+    pub id: FindingId,
     /// The name of the system.
     pub system: String,
     /// The signature, what the runs have in common, and the smallest one.
     #[serde(flatten)]
     pub finding: Finding,
+    /// Further signatures with the same cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub symptoms: Vec<Symptom>,
     /// The ids of the combinations that have it.
     pub combinations: Vec<String>,
     /// The path of the regression test that has failed.
@@ -26,7 +33,7 @@ pub struct CampaignFinding {
     pub test: Option<String>,
     /// The number of finished runs of these combinations.
     pub of_runs: u64,
-    /// Whether a `[[known]]` block has its signature, even if that block is for other faults or another test.
+    /// Whether a `[[known]]` block has its id or its signature, even if that block is for other faults or another test.
     #[serde(default)]
     pub has_known_signature: bool,
     /// Whether they expect or allow violations.
@@ -35,9 +42,12 @@ pub struct CampaignFinding {
     pub seen_since: Option<Occurrence>,
     /// Whether this campaign is the first one. Always false in a shard, which can't know it.
     pub is_new: bool,
-    /// Its smallest run after shrinking. Only new findings of simulated runs have one, if the time was enough.
+    /// Its smallest run after shrinking. Only findings of simulated runs have one, if the time was enough.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shrunk: Option<ShrunkRun>,
+    /// What broke, and the steps that led to it. The first findings get one when the campaign ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
 }
 
 /// The result of shrinking a finding.
@@ -50,6 +60,28 @@ pub struct ShrunkRun {
     /// The fault kinds that remain.
     #[serde(default)]
     pub faults: BTreeSet<String>,
+    /// Of all failures that remain.
+    pub signatures: Vec<Signature>,
+    /// Whether more time may give a smaller run.
+    pub is_cut_short: bool,
+    /// The faults and settings that the failure needs.
+    pub causes: Causes,
+}
+
+impl ShrunkRun {
+    /// `folder` is beside the smallest run of the finding. `None` unless the shrunk run repeats exactly.
+    #[must_use]
+    pub fn new(finding: &Finding, folder: &Path, shrunk: &Shrunk, causes: Causes) -> Option<Self> {
+        let Confirmation::Run(run) = &shrunk.confirmation else { return None };
+        Some(Self {
+            folder: finding.smallest.folder.as_ref()?.with_file_name(folder.file_name()?),
+            size: shrunk.to.to_string(),
+            faults: run.verdict.statistics.faults.keys().cloned().collect(),
+            signatures: run.verdict.failures.iter().map(|failure| failure.signature.clone()).collect(),
+            is_cut_short: shrunk.is_cut_short,
+            causes,
+        })
+    }
 }
 
 impl CampaignFinding {
@@ -77,27 +109,57 @@ impl CampaignFinding {
         }
     }
 
-    /// The lines of TOML that mark it as known, once they have a link.
+    /// The lines of TOML that mark it and its symptoms as known, once they have a link.
     #[must_use]
     pub fn known_block(&self) -> String {
-        let block = |faults: &BTreeSet<String>| {
-            let mut lines = vec![format!("signature = {}", toml::Value::from(self.signature.as_str()))];
-            if !faults.is_empty() {
-                lines.push(format!("faults = {}", toml::Value::from(Vec::from_iter(faults.iter().cloned()))));
-            }
-            lines.extend(self.test.as_deref().map(|path| format!("test = {}", toml::Value::from(path))));
-            format!("[[known]]\n{}\nlink = \"\"", lines.join("\n"))
+        let symptoms = self.symptoms.iter().map(|symptom| (&symptom.id, &symptom.finding));
+        let is_in_shrunk_run = |(_, symptom): &(_, &Finding)| {
+            self.shrunk.as_ref().is_some_and(|shrunk| shrunk.signatures.contains(&symptom.signature))
         };
-        Vec::from_iter(self.needed_faults().into_iter().map(block)).join("\n\n")
+        let (mut certain, uncertain): (Vec<_>, Vec<_>) = symptoms.partition(is_in_shrunk_run);
+        certain.insert(0, (&self.id, &self.finding));
+        let mut blocks = self.blocks(&certain, None);
+        blocks.extend(self.blocks(&uncertain, Some("Only keep this block if these symptoms are not another bug.")));
+        blocks.join("\n\n")
     }
 
-    /// Sets of fault kinds, so that each of its runs has one of them. A set is only empty if a run failed without faults.
-    fn needed_faults(&self) -> Vec<&BTreeSet<String>> {
-        match &self.shrunk {
-            Some(shrunk) if shrunk.faults.is_subset(&self.common_faults) => vec![&shrunk.faults],
-            _ if !self.common_faults.is_empty() => vec![&self.common_faults],
+    /// One for each set of faults.
+    fn blocks(&self, symptoms: &[(&FindingId, &Finding)], comment: Option<&str>) -> Vec<String> {
+        let mut ids_by_faults = BTreeMap::<_, Vec<_>>::new();
+        for (id, symptom) in symptoms {
+            for faults in self.needed_faults(symptom) {
+                ids_by_faults.entry(faults).or_default().push((*id, &symptom.signature));
+            }
+        }
+        ids_by_faults.iter().map(|(faults, ids)| self.block(ids, faults, comment)).collect()
+    }
+
+    fn block(&self, ids: &[(&FindingId, &Signature)], faults: &BTreeSet<String>, comment: Option<&str>) -> String {
+        let mut lines = vec!["[[known]]".to_owned()];
+        lines.extend(comment.map(|comment| format!("# {comment}")));
+        if let [(id, signature)] = ids {
+            lines.push(format!("id = \"{id}\"  # signature: {signature}"));
+        } else {
+            lines.push("id = [".into());
+            lines.extend(ids.iter().map(|(id, signature)| format!("  \"{id}\",  # signature: {signature}")));
+            lines.push("]".into());
+        }
+        if !faults.is_empty() {
+            lines.push(format!("faults = {}", toml::Value::from(Vec::from_iter(faults.iter().cloned()))));
+        }
+        lines.extend(self.test.as_deref().map(|path| format!("test = {}", toml::Value::from(path))));
+        lines.push("link = \"\"".into());
+        lines.join("\n")
+    }
+
+    /// Sets of fault kinds, so that each run of a symptom has one of them. A set is only empty if a run failed without faults.
+    fn needed_faults<'a>(&'a self, symptom: &'a Finding) -> Vec<&'a BTreeSet<String>> {
+        let shrunk = self.shrunk.as_ref().filter(|shrunk| shrunk.signatures.contains(&symptom.signature));
+        match shrunk {
+            Some(shrunk) if shrunk.faults.is_subset(&symptom.common_faults) => vec![&shrunk.faults],
+            _ if !symptom.common_faults.is_empty() => vec![&symptom.common_faults],
             // For example, either a kill or a power loss triggers the bug.
-            _ => self.fault_sets.0.iter().collect(),
+            _ => symptom.fault_sets.0.iter().collect(),
         }
     }
 
@@ -123,7 +185,7 @@ impl Deref for CampaignFinding {
     }
 }
 
-/// The findings of a campaign: first those that fail it, the new and the frequent ones before the others.
+/// One finding for each signature: first those that fail it, the new and the frequent ones before the others.
 pub(crate) fn findings(
     combinations: &[CombinationSummary],
     history: &FailureHistory,
@@ -135,8 +197,11 @@ pub(crate) fn findings(
         let combination = &summary.combination;
         for finding in &summary.findings {
             let first_seen = history.first_seen(&combination.id, &finding.signature);
+            let id = combination.finding_id(&finding.signature);
             let found = CampaignFinding {
+                id: id.clone(),
                 system: combination.system_name().into(),
+                symptoms: Vec::new(),
                 finding: finding.clone(),
                 combinations: vec![combination.id.clone()],
                 test: combination.regression_test().map(Into::into),
@@ -144,8 +209,9 @@ pub(crate) fn findings(
                 is_expected: combination.expect != Expectation::Valid,
                 is_new: first_seen.is_some_and(|first| first.started_at == started_at),
                 seen_since: first_seen.filter(|first| first.started_at != started_at).cloned(),
-                has_known_signature: plan.known.0.iter().any(|known| known.matches(&finding.signature)),
+                has_known_signature: plan.known.blocks.iter().any(|known| known.matches(&id, &finding.signature)),
                 shrunk: None,
+                explanation: None,
             };
             match all.iter_mut().find(|other| other.is_same(&found)) {
                 Some(same) => same.merge(found),

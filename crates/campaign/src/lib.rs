@@ -2,7 +2,7 @@
 //!
 //! A [`CampaignFile`] describes a matrix of runs. The [`CampaignPlan`] lists its combinations, each finished run adds a [`CampaignRun`], and the
 //! [`Summary`] follows from both. `docs/reference/campaign-results.md` describes the files. A [`Campaign`] makes the runs, and saves them.
-//! A swarm of `rashomon test` is a campaign with one combination and no file.
+//! A swarm of `rashomon test` is a campaign with one combination and no file. The `rashomon.toml` of a project is a campaign file.
 //!
 //! ```
 //! use rashomon_campaign::CampaignFile;
@@ -30,10 +30,12 @@ mod plan;
 mod record;
 mod records;
 mod running;
+mod saved_findings;
 mod scheduler;
 mod shard;
 mod store;
 mod summary;
+mod symptoms;
 mod test_options;
 
 #[cfg(test)]
@@ -54,10 +56,12 @@ pub use rashomon_search::RunStatus;
 pub use record::CampaignRun;
 pub use records::Records;
 pub use running::{
-    Campaign, CampaignError, CampaignOptions, FinishedCampaign, Observer, ResultOptions, Source, SwarmSource, merge,
-    print_version, random_seed,
+    Campaign, CampaignError, CampaignOptions, FileSource, FinishedCampaign, Observer, ResultOptions, Source,
+    SwarmSource, merge, print_version, random_seed,
 };
+pub use saved_findings::SavedFinding;
 pub use scheduler::{SchedulerError, detect_shard, group_seed};
 pub use shard::{Shard, ShardError};
 pub use summary::{Counts, Outcome, Stopped, Summary, elapsed};
+pub use symptoms::Symptom;
 pub use test_options::is_file;

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use rashomon_run::project::is_project_file;
 use rashomon_search::KnownFindings;
 use serde::{Deserialize, Serialize};
 
@@ -36,6 +37,17 @@ pub struct CampaignPlan {
 impl CampaignPlan {
     /// The version of the format. It increases if a field is removed or changes its meaning.
     pub const SCHEMA_VERSION: u32 = 1;
+
+    /// Whether it is what `rashomon test` runs: one system, or a project. `latest` in the results then leads to its failure.
+    pub(crate) fn is_test(&self) -> bool {
+        self.file.as_deref().is_none_or(is_project_file)
+    }
+
+    /// The known findings that apply to the runs of a combination.
+    #[must_use]
+    pub fn known_in(&self, combination: &Combination) -> KnownFindings {
+        self.known.for_test(&combination.plain_system_name, combination.regression_test())
+    }
 
     /// The number of runs.
     #[must_use]

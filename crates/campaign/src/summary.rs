@@ -6,9 +6,11 @@ use std::fmt;
 use jiff::SignedDuration;
 use rashomon_report::Verdict;
 use rashomon_report::describe::duration;
+use rashomon_search::KnownFinding;
 use serde::{Deserialize, Serialize};
 
 use crate::findings::findings;
+use crate::symptoms::join_by_run;
 use crate::{CampaignFinding, CampaignPlan, CombinationSummary, FailureHistory, Records, Shard};
 
 /// The result of a campaign. `docs/reference/campaign-results.md` describes every field.
@@ -41,10 +43,10 @@ pub struct Summary {
     pub seconds: f64,
     /// The number of combinations by outcome.
     pub counts: Counts,
-    /// One entry for each signature of each system. Those that fail the campaign come first.
+    /// One entry for each cause, as far as that is known. Those that fail the campaign come first.
     #[serde(default)]
     pub findings: Vec<CampaignFinding>,
-    /// The signatures that are marked as known, but that no run had.
+    /// The ids and signatures that are marked as known, but that no run had.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub known_not_found: Vec<String>,
     /// The result of each combination, in the order of the file.
@@ -138,7 +140,7 @@ pub(crate) struct Ending {
 
 impl Summary {
     /// The version of the format. It increases if a field is removed or changes its meaning. New fields don't change it.
-    pub const SCHEMA_VERSION: u32 = 2;
+    pub const SCHEMA_VERSION: u32 = 3;
 
     /// Sums up the finished runs. `history` contains the failures of this campaign, too. `stopped` is the reason if runs are missing.
     #[must_use]
@@ -148,9 +150,11 @@ impl Summary {
         let count = |outcome| combinations.iter().filter(|combination| combination.outcome == outcome).count();
         // A shard has nothing to run if there are more shards than runs.
         let outcome = combinations.iter().map(|combination| combination.outcome).max().unwrap_or(Outcome::Passed);
-        let findings = findings(&combinations, history, plan);
-        let not_found =
-            plan.known.0.iter().filter(|known| !findings.iter().any(|found| known.matches(&found.signature)));
+        let mut findings = findings(&combinations, history, plan);
+        let is_found = |known: &KnownFinding| findings.iter().any(|it| known.matches(&it.id, &it.signature));
+        let known_not_found =
+            plan.known.blocks.iter().filter(|known| !is_found(known)).map(KnownFinding::name).collect();
+        join_by_run(&mut findings);
         Self {
             schema_version: Self::SCHEMA_VERSION,
             rashomon_version: env!("CARGO_PKG_VERSION").into(),
@@ -162,7 +166,7 @@ impl Summary {
             stopped,
             outcome,
             verdict: outcome.verdict(),
-            known_not_found: not_found.map(|known| known.signature.clone()).collect(),
+            known_not_found,
             findings,
             seconds: records.elapsed_seconds(),
             counts: Counts {

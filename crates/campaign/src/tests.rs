@@ -1,12 +1,13 @@
 //! Outcomes, and text from servers in each format.
 
 use crate::{
-    CampaignFile, CampaignPlan, CampaignRun, Expectation, FailureHistory, Outcome, Records, RunStatus, Shard, Stopped,
-    Summary, annotations, detect_shard, group_seed, junit, markdown,
+    CampaignFile, CampaignFinding, CampaignPlan, CampaignRun, Expectation, FailureHistory, Outcome, Records, RunStatus,
+    Shard, ShrunkRun, Stopped, Summary, annotations, detect_shard, group_seed, junit, markdown,
 };
 use rashomon_report::statistics::OutcomeCounts;
-use rashomon_report::{KnownKind, LostWrites};
+use rashomon_report::{Failure, KnownKind, LostWrites, Signature};
 use rashomon_run::FileContent;
+use rashomon_search::shrink::Causes;
 use rashomon_search::{KnownFinding, KnownFindings, RunRecord};
 
 /// A campaign with one combination and three seeds.
@@ -120,7 +121,11 @@ fn the_expected_violation_does_not_hide_a_crash() {
     let summary = Summary::new(&plan, &records, &FailureHistory::default(), None);
     assert_eq!(summary.outcome, Outcome::Error);
     assert_eq!(summary.combinations[0].explanation, "crash: SIGSEGV");
-    plan.known.0.push(KnownFinding { signature: "crash: SIGSEGV".into(), link: "7".into(), ..KnownFinding::default() });
+    plan.known.blocks.push(KnownFinding {
+        signature: "crash: SIGSEGV".into(),
+        link: "7".into(),
+        ..KnownFinding::default()
+    });
     assert_eq!(Summary::new(&plan, &records, &FailureHistory::default(), None).outcome, Outcome::Passed);
 }
 
@@ -139,6 +144,76 @@ fn losses(plan: &CampaignPlan, faults: [&[&str]; 3]) -> Records {
 fn accept_offered_blocks(plan: &mut CampaignPlan, records: &Records) {
     let blocks = Summary::new(plan, records, &FailureHistory::default(), None).findings[0].known_block();
     plan.known = crate::parse_known(&blocks.replace("link = \"\"", "link = '7'"), "known.toml").unwrap();
+}
+
+/// One run for each list of signatures.
+fn failures(plan: &CampaignPlan, runs: &[&[&str]]) -> Records {
+    let failure = |signature: &&str| Failure::new(Signature::new(*signature), String::new());
+    let mut records = Records::default();
+    for (seed, signatures) in (7..).zip(runs) {
+        let mut run = record(plan, seed, RunStatus::Invalid, "");
+        run.record.failures = signatures.iter().map(failure).collect();
+        records.add(run);
+    }
+    records
+}
+
+/// The signatures of each finding that fails the campaign, sorted and joined with `+`.
+fn failing(findings: &[CampaignFinding]) -> Vec<String> {
+    let describe = |finding: &CampaignFinding| {
+        let symptoms = finding.symptoms.iter().map(|symptom| format!("+{}", symptom.finding.signature));
+        finding.signature.to_string() + &String::from_iter(symptoms)
+    };
+    let mut names = Vec::from_iter(findings.iter().filter(|finding| finding.fails()).map(describe));
+    names.sort();
+    names
+}
+
+fn findings_in(plan: &CampaignPlan, runs: &[&[&str]]) -> Vec<CampaignFinding> {
+    Summary::new(plan, &failures(plan, runs), &FailureHistory::default(), None).findings
+}
+
+#[test]
+fn the_failures_of_one_run_are_one_finding_unless_they_also_occur_alone() {
+    let plan = plan(Expectation::Valid);
+    assert_eq!(failing(&findings_in(&plan, &[&["lost", "G0", "crash: a"], &["lost"]])), ["crash: a", "lost+G0"]);
+    assert_eq!(failing(&findings_in(&plan, &[&["lost", "G0"], &["G0"]])), ["G0", "lost"]);
+    assert_eq!(failing(&findings_in(&plan, &[&["crash: a", "crash: b"]])), ["crash: a", "crash: b"]);
+}
+
+#[test]
+fn a_known_finding_hides_no_new_symptom() {
+    let mut plan = plan(Expectation::Valid);
+    let first = failures(&plan, &[&["lost", "G0"]]);
+    accept_offered_blocks(&mut plan, &first);
+    assert_eq!(failing(&findings_in(&plan, &[&["lost", "G0"]])), [""; 0]);
+    assert_eq!(failing(&findings_in(&plan, &[&["lost", "stall", "G0"]])), ["stall"]);
+
+    plan.combinations[0].plain_system_name = "etcd".into();
+    assert_eq!(failing(&findings_in(&plan, &[&["lost"]])), ["lost"], "an id belongs to one system");
+}
+
+#[test]
+fn findings_with_the_same_minimal_cause_are_joined() {
+    let joined = |sites: [&[&str]; 2]| {
+        let mut findings = findings_in(&plan(Expectation::Valid), &[&["crash: a"], &["crash: b"]]);
+        for (finding, sites) in findings.iter_mut().zip(sites) {
+            let sites = sites.iter().map(ToString::to_string).collect();
+            finding.shrunk = Some(ShrunkRun {
+                folder: "shrunk".into(),
+                size: String::new(),
+                faults: ["kill".into()].into(),
+                signatures: vec![finding.signature.clone()],
+                is_cut_short: false,
+                causes: Causes { needed: vec!["a kill".into()], sites, ..Causes::default() },
+            });
+        }
+        crate::symptoms::join_by_cause(&mut findings);
+        failing(&findings)
+    };
+    assert_eq!(joined([&["rename of log"], &["rename of log"]]), ["crash: a+crash: b"]);
+    assert_eq!(joined([&["rename of log"], &["write to index"]]).len(), 2);
+    assert_eq!(joined([&[], &[]]).len(), 2);
 }
 
 #[test]
@@ -183,7 +258,11 @@ fn only_a_block_that_names_a_regression_test_silences_it() {
 fn a_known_crash_does_not_hide_the_expected_violation() {
     let failure = |text: &str| rashomon_report::Failure::new(text.to_owned().into(), text.into());
     let mut plan = plan(Expectation::Invalid);
-    plan.known.0.push(KnownFinding { signature: "crash: SIGSEGV".into(), link: "7".into(), ..KnownFinding::default() });
+    plan.known.blocks.push(KnownFinding {
+        signature: "crash: SIGSEGV".into(),
+        link: "7".into(),
+        ..KnownFinding::default()
+    });
     let mut records = Records::default();
     for seed in 7..10 {
         records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| {
@@ -198,7 +277,7 @@ fn a_known_crash_does_not_hide_the_expected_violation() {
 fn other_shards_do_not_make_up_for_invalid_responses_beside_a_known_finding() {
     let mut plan = plan(Expectation::Valid);
     plan.combinations[0].in_other_shards = 3;
-    plan.known.0.push(KnownFinding { signature: "crash".into(), link: "7".into(), ..KnownFinding::default() });
+    plan.known.blocks.push(KnownFinding { signature: "crash".into(), link: "7".into(), ..KnownFinding::default() });
     let mut records = Records::default();
     for seed in 7..10 {
         records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| {
@@ -212,7 +291,7 @@ fn other_shards_do_not_make_up_for_invalid_responses_beside_a_known_finding() {
 #[test]
 fn a_known_crash_is_not_the_expected_violation_either() {
     let mut plan = plan(Expectation::Invalid);
-    plan.known.0.push(KnownFinding { signature: "crash".into(), link: "7".into(), ..KnownFinding::default() });
+    plan.known.blocks.push(KnownFinding { signature: "crash".into(), link: "7".into(), ..KnownFinding::default() });
     let mut records = Records::default();
     for seed in 7..10 {
         records.add(changed(record(&plan, seed, RunStatus::Invalid, ""), |run| run.kind = Some("crash".into())));

@@ -4,7 +4,8 @@ use rashomon_nemesis::DiskBehavior;
 use rashomon_plan::FinishedRun;
 use rashomon_verdict::{Anomaly, Remark};
 
-const FIRST_START_ADVICE: &str = "If your system need not survive that, set `durable_first_start = true`.";
+const FIRST_START_ADVICE: &str =
+    "If the failure needs that, and your system need not survive it, set `durable_first_start = true`.";
 const MODEL_ADVICE: &str = "ext4 on a common disk does not do that, but may show the failure in another way. \
                             To find out, remove the model from the description, and search again.";
 

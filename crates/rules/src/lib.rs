@@ -25,6 +25,6 @@ pub use goals::{advice_for_accepted, min_successes};
 pub use rejected_calls::UNSERVED_TEST;
 pub use run_verdict::{RunVerdict, check_history};
 pub use series::{
-    FaultSets, FaultSites, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, Rank, RunCounts,
-    RunRecord, RunStatus, ScenarioTotals, SeriesSummary,
+    FaultSets, FaultSites, Finding, FindingId, InvalidFindingId, KnownFinding, KnownFindings, Occurrences,
+    PropertyCounts, Rank, RunCounts, RunRecord, RunStatus, ScenarioTotals, SeriesSummary,
 };

@@ -29,6 +29,7 @@ mod phases;
 pub mod plan_file;
 mod prerequisites;
 pub mod process;
+pub mod project;
 pub mod regression_file;
 pub mod results;
 mod systems;

@@ -37,8 +37,8 @@ pub use comparison::{Comparison, compared_plan, comparison_verdict};
 pub use random_plan::{SEEDS_PER_BLOCK, random_plan, scenario_plan};
 pub use rashomon_plan::Rate;
 pub use rashomon_rules::{
-    FaultSets, FaultSites, Finding, KnownFinding, KnownFindings, Occurrences, PropertyCounts, RunCounts, RunRecord,
-    RunStatus, ScenarioTotals, SeriesSummary,
+    FaultSets, FaultSites, Finding, FindingId, InvalidFindingId, KnownFinding, KnownFindings, Occurrences,
+    PropertyCounts, RunCounts, RunRecord, RunStatus, ScenarioTotals, SeriesSummary,
 };
 pub use series::{EndedRun, Limits, Strategy, run_series};
 pub use swarm::{Swarm, SwarmEnd};

@@ -101,7 +101,7 @@ impl Swarm {
         Some(match plan {
             Ok(mut plan) => {
                 // A long run ends at its first violation, and can't tell whether that is known.
-                plan.long_run.keep_going |= plan.is_long() && !self.known.0.is_empty();
+                plan.long_run.keep_going |= plan.is_long() && !self.known.blocks.is_empty();
                 Ok((plan, self.request(seed)))
             }
             Err(error) => {

@@ -122,7 +122,7 @@ pub(crate) fn main_signature(verdict: &VerdictFile) -> Option<&Signature> {
 
 /// The anomaly that shows this failure.
 pub(crate) fn anomaly<'a>(verdict: &'a VerdictFile, signature: &Signature) -> Option<&'a Anomaly> {
-    verdict.anomalies.iter().find(|anomaly| signature.as_str().ends_with(&anomaly.kind)).or(verdict.anomalies.first())
+    verdict.anomaly_of(signature).or(verdict.anomalies.first())
 }
 
 /// For each operation that proves this failure: when it completed, or else when it was invoked.

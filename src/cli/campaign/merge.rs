@@ -33,5 +33,5 @@ pub(super) struct MergeArgs {
 /// Writes the files of the whole campaign, and returns its exit code.
 pub(super) fn run(args: &MergeArgs) -> Result<ExitCode, Failure> {
     let output = Output::new(&args.output);
-    super::conclude(merge(&args.locations, &args.findings.options(&output)?)?, &output, false)
+    super::conclude(merge(&args.locations, &args.findings.options(&output)?)?, &output)
 }

@@ -13,7 +13,7 @@ use std::process::ExitCode;
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use rashomon_campaign::{
-    Campaign, CampaignError, CampaignOptions, CampaignPlan, FinishedCampaign, Source, print_version,
+    Campaign, CampaignError, CampaignOptions, FileSource, FinishedCampaign, Source, print_version,
 };
 
 use crate::BuiltInSystems;
@@ -78,7 +78,7 @@ pub(crate) fn run(args: &CampaignArgs) -> Result<ExitCode, Failure> {
         (None, Some(path)) => path,
         (None, None) => return Err(Failure::Input(anyhow!("name a campaign file"))),
     };
-    let source = Source::File { path, systems: &BuiltInSystems };
+    let source = Source::File(FileSource { path, systems: &BuiltInSystems, search_time: None, keep_going: true });
     let output = Output::new(&args.output);
     let options = args.series.options(args.seed, args.threads, &output)?;
     if args.dry_run {
@@ -86,15 +86,20 @@ pub(crate) fn run(args: &CampaignArgs) -> Result<ExitCode, Failure> {
         return Ok(ExitCode::SUCCESS);
     }
     if install::is_automatic() {
-        // All shards compare the versions of all systems, so each needs them all.
-        let unsharded = CampaignOptions { shard: None, ..options.clone() };
-        install_systems(&Campaign::preview(&source, &unsharded)?, path)?;
+        offer_installations(&source, &options, path.parent().unwrap_or(Path::new("")))?;
     }
     run_source(&source, options, &output)
 }
 
-fn install_systems(plan: &CampaignPlan, file: &Path) -> Result<(), Failure> {
-    let folder = file.parent().unwrap_or(Path::new(""));
+/// Installs the missing systems of the campaign file in this folder, if the user agrees.
+pub(super) fn offer_installations(
+    source: &Source<'_>,
+    options: &CampaignOptions,
+    folder: &Path,
+) -> Result<(), Failure> {
+    // All shards compare the versions of all systems, so each needs them all.
+    let unsharded = CampaignOptions { shard: None, ..options.clone() };
+    let plan = Campaign::preview(source, &unsharded)?;
     let mut offered = HashSet::new();
     for combination in &plan.combinations {
         let options =
@@ -112,13 +117,12 @@ pub(super) fn run_source(source: &Source<'_>, options: CampaignOptions, output: 
     let has_store = options.store.is_some();
     let campaign = Campaign::new(source, options)?;
     let finished = if output.quiet { campaign.run(&mut ()) } else { campaign.run(&mut ProgressLine::new(has_store)) };
-    let ends_at_finding = matches!(source, Source::Swarm(swarm) if !swarm.keep_going);
-    conclude(finished?, output, ends_at_finding)
+    conclude(finished?, output)
 }
 
-fn conclude(finished: FinishedCampaign, output: &Output, shows_proof: bool) -> Result<ExitCode, Failure> {
+fn conclude(finished: FinishedCampaign, output: &Output) -> Result<ExitCode, Failure> {
     let FinishedCampaign { summary, folder, saved } = finished;
-    print::summary(&summary, &folder, output, shows_proof);
+    print::summary(&summary, &folder, output);
     let reported = github::report(&summary, output);
     // Only `unknown` can be tolerated: missing runs and runs without a verdict never give 0.
     exit::of_run(summary.verdict, saved.and(reported), output.fail_on_unknown || !summary.is_complete())

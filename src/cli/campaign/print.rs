@@ -1,4 +1,4 @@
-//! The summary of a campaign on the terminal. It fits on one screen unless there are many findings.
+//! The summary of a campaign on the terminal: what was tested, and then one screen for each finding.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -6,13 +6,13 @@ use std::path::Path;
 use rashomon_campaign::{
     CampaignFinding, CampaignPlan, Combination, CombinationSummary, Expectation, Outcome, Stopped, Summary, elapsed,
 };
-use rashomon_plan::{list_faults, quote};
+use rashomon_plan::list_faults;
 use rashomon_report::describe::{clip, counted};
 use rashomon_report::{printable, printable_lines, wrap};
 use rashomon_run::results::{read_rounds, read_verdict};
 
-use crate::cli::Output;
-use crate::cli::output::{columns, has_colors, print_json};
+use crate::cli::output::{GREEN, RED, YELLOW, colored, columns, has_colors, print_json};
+use crate::cli::{Output, finding};
 
 /// Further findings get one line each.
 const DETAILED_FINDINGS: usize = 5;
@@ -22,12 +22,15 @@ const LISTED_FINDINGS: usize = 20;
 const LABEL_CHARS: usize = 12;
 /// The maximum length of an explanation, in characters.
 const EXPLANATION_CHARS: usize = 500;
+/// Most of the published bugs that a search finds at all take less than this.
+const THOROUGH_SEARCH_SECONDS: f64 = 600.0;
 
 /// Lists the combinations.
 pub(super) fn list(plan: &CampaignPlan) {
     for combination in &plan.combinations {
         let Combination { name, count, first_seed, expect, reason, .. } = combination;
         let seeds = match count {
+            _ if combination.is_timed => format!("a search from seed {first_seed}"),
             1 => format!("seed {first_seed}"),
             _ => format!("{count} runs from seed {first_seed}"),
         };
@@ -38,7 +41,19 @@ pub(super) fn list(plan: &CampaignPlan) {
         };
         outln!("rashomon test {}\n    {}", printable(name), printable(&format!("{seeds}{expected}")));
     }
-    outln!("{} in {}", runs(plan.runs()), counted(plan.combinations.len(), "combination"));
+    outln!("{}", contents(plan));
+}
+
+/// `40 runs in 2 combinations`, or with searches `21 runs, then 1 search`.
+pub(super) fn contents(plan: &CampaignPlan) -> String {
+    let (searches, others): (Vec<_>, Vec<_>) = plan.combinations.iter().partition(|combination| combination.is_timed);
+    let count = others.iter().map(|combination| combination.count).sum();
+    let searches = match searches.len() {
+        0 => return format!("{} in {}", runs(count), counted(others.len(), "combination")),
+        1 => "1 search".to_owned(),
+        number => format!("{number} searches"),
+    };
+    if count == 0 { searches } else { format!("{}, then {searches}", runs(count)) }
 }
 
 pub(super) fn runs(count: u64) -> String {
@@ -47,13 +62,13 @@ pub(super) fn runs(count: u64) -> String {
 
 pub(super) fn print_line(summary: &CombinationSummary) {
     let (word, color) = match summary.outcome {
-        Outcome::Passed => ("PASS", "32"),
-        Outcome::Unknown => ("UNKNOWN", "33"),
-        Outcome::Error => ("ERROR", "33"),
-        Outcome::UnexpectedPass | Outcome::Violation => ("FAIL", "31"),
+        Outcome::Passed => ("PASS", GREEN),
+        Outcome::Unknown => ("UNKNOWN", YELLOW),
+        Outcome::Error => ("ERROR", YELLOW),
+        Outcome::UnexpectedPass | Outcome::Violation => ("FAIL", RED),
     };
     let word = format!("{word:>7}");
-    let word = if has_colors() { format!("\x1b[1;{color}m{word}\x1b[0m") } else { word };
+    let word = if has_colors() { colored(&word, color) } else { word };
     outln!("{word} {:>8}  {}", elapsed(summary.seconds), printable(&summary.combination.title()));
     let is_expected = summary.outcome == Outcome::Passed && summary.combination.expect == Expectation::Invalid;
     let expected = if is_expected { "as expected: " } else { "" };
@@ -67,40 +82,32 @@ fn indented(text: &str) {
 }
 
 /// Prints what was tested, the findings, the result, and where to read on.
-pub(super) fn summary(summary: &Summary, folder: &Path, output: &Output, shows_proof: bool) {
+pub(super) fn summary(summary: &Summary, folder: &Path, output: &Output) {
     if output.json {
         return print_json(summary);
     }
     if output.quiet {
         return outln!("{}", result(summary));
     }
-    if let [only] = &summary.combinations[..] {
-        print_runs(only, summary.seconds);
+    let is_alone = summary.combinations.len() == 1;
+    // A failed regression test skips the searches.
+    let has_searched = |it: &CombinationSummary| it.combination.is_timed && it.finished_runs() > 0;
+    for search in summary.combinations.iter().filter(|it| is_alone || has_searched(it)) {
+        print_runs(search, summary, output.verbose);
     }
-    print_findings(summary, folder);
     print_problems(summary, folder);
-    if shows_proof && summary.findings.iter().any(CampaignFinding::fails) {
-        print_first_failure(summary, folder, output);
-    }
+    print_findings(summary, folder, output);
     outln!("\n{}", result(summary));
     outln!("report   {}", folder.join("report.html").display());
-    match summary.stopped {
-        Some(Stopped::Finding) => {
-            outln!("--keep-going continues after a finding, and --known FILE sets findings aside")
-        }
-        Some(stopped) if stopped.is_resumable() => outln!("run the same command again to continue"),
-        Some(_) | None => offer_known_block(summary),
+    if summary.stopped.is_some_and(Stopped::is_resumable) {
+        outln!("run the same command again to continue");
+    } else if let Some(first) = summary.findings.iter().find(|finding| finding.fails()) {
+        let keep_going = if summary.stopped == Some(Stopped::Finding) { "add --keep-going, or " } else { "" };
+        let argument = finding::argument(first, folder);
+        outln!("to search past a finding, {keep_going}mark it as known: `rashomon show {argument}` says how");
     }
     if let Some(shard) = summary.shard {
         outln!("this is {shard}; when all are finished, combine them with `rashomon campaign merge`");
-    }
-}
-
-fn offer_known_block(summary: &Summary) {
-    let Some(first) = summary.findings.iter().find(|finding| finding.fails()) else { return };
-    outln!("--known FILE sets findings aside: the report has the lines for that file. For finding 1:");
-    for line in first.known_block().lines() {
-        outln!("  {}", printable(line));
     }
 }
 
@@ -126,19 +133,55 @@ fn result(summary: &Summary) -> String {
     format!("{}: {reason}", summary.outcome.title())
 }
 
-fn print_runs(summary: &CombinationSummary, seconds: f64) {
-    outln!("{}", summary.runs);
-    if seconds <= 0.0 {
+/// How much a pass is worth. After a finding, only the gaps are left.
+fn print_runs(search: &CombinationSummary, summary: &Summary, is_verbose: bool) {
+    outln!("{}", search.runs);
+    if summary.seconds <= 0.0 {
         return;
     }
-    let per_minute = summary.finished_runs() as f64 * 60.0 / seconds;
-    let Combination { first_seed, skips_seeds, .. } = summary.combination;
+    if is_verbose {
+        print_seeds(search, summary.seconds);
+        print_scenarios(search);
+    }
+    let has_findings = search.has_failing_findings();
+    if !search.checked.is_empty() && !has_findings {
+        row("checked", &search.checked.join(", "));
+    }
+    // A search that has stopped at its first finding was not meant to be complete.
+    let do_gaps_matter = summary.stopped != Some(Stopped::Finding) || search.combination.is_regression_test;
+    for (label, text) in search.coverage_rows() {
+        let is_gap = ["untrusted", "never seen", "not tested"].contains(&label);
+        if is_verbose || !has_findings || (is_gap && do_gaps_matter) {
+            row(label, &text);
+        }
+    }
+    if search.outcome == Outcome::Passed && search.combination.reproduced.is_none() {
+        for (index, advice) in advice(search).into_iter().enumerate() {
+            row(if index == 0 { "find more" } else { "" }, advice);
+        }
+    }
+}
+
+/// What would make a pass stronger.
+fn advice(search: &CombinationSummary) -> Vec<&'static str> {
+    let mut advice = Vec::new();
+    if !search.combination.is_simulated() {
+        advice.push("--simulate makes many more runs in the same time, and aims its faults");
+    }
+    if search.seconds < THOROUGH_SEARCH_SECONDS {
+        advice.push("search longer, for example with --for 10m");
+    }
+    if search.code.as_ref().is_some_and(|code| !code.unreached.is_empty()) {
+        advice.push("add a workload, a safe setting or a maintenance command for the code that never ran");
+    }
+    advice
+}
+
+fn print_seeds(search: &CombinationSummary, seconds: f64) {
+    let per_minute = search.finished_runs() as f64 * 60.0 / seconds;
+    let Combination { first_seed, skips_seeds, .. } = search.combination;
     let seeds = if skips_seeds { format!("selected from {first_seed} on") } else { format!("from {first_seed}") };
     row("seeds", &format!("{seeds}, in {} ({per_minute:.1} runs/min)", elapsed(seconds)));
-    print_scenarios(summary);
-    for (label, text) in summary.coverage_rows() {
-        row(label, &text);
-    }
 }
 
 /// `relay 12 runs (8.10 s, 1 finding), timed 3 (7.52 s)`
@@ -159,63 +202,39 @@ fn print_scenarios(summary: &CombinationSummary) {
     }
 }
 
-fn print_findings(summary: &Summary, folder: &Path) {
+fn print_findings(summary: &Summary, folder: &Path, output: &Output) {
     let findings = Vec::from_iter(summary.findings.iter().filter(|finding| !finding.is_expected));
-    let mut needs_empty_line = true;
-    for (index, finding) in findings.iter().take(LISTED_FINDINGS).enumerate() {
-        let has_details = finding.fails() && index < DETAILED_FINDINGS;
-        if needs_empty_line {
-            outln!("");
-        }
-        needs_empty_line = has_details;
-        let label = if finding.fails() { format!("finding {}", index + 1) } else { "known".into() };
-        if has_details {
-            unwrapped_row(&label, finding.signature.as_str());
-            print_details(finding, folder);
-        } else {
-            let link = finding.known.as_ref().map_or(String::new(), |link| format!(", {link}"));
-            unwrapped_row(&label, &format!("{}  ({}{link})", finding.signature, finding.frequency()));
+    let screens = findings.iter().take(DETAILED_FINDINGS).take_while(|finding| finding.fails()).count();
+    let (detailed, others) = findings.split_at(screens);
+    for finding in detailed {
+        outln!("");
+        finding::print(finding, folder);
+        if output.verbose {
+            print_whole_run(finding, folder, output);
         }
     }
-    if let Some(more @ 1..) = findings.len().checked_sub(LISTED_FINDINGS) {
+    if !others.is_empty() || !summary.known_not_found.is_empty() {
+        outln!("");
+    }
+    for finding in others.iter().take(LISTED_FINDINGS) {
+        let label = if finding.fails() { "finding" } else { "known" };
+        let link = finding.known.as_ref().map_or(String::new(), |link| format!(", {link}"));
+        unwrapped_row(label, &format!("{} {}  ({}{link})", finding.id, finding.signature, finding.frequency()));
+        finding.list_symptoms().iter().for_each(|symptoms| row("", &format!("also seen: {symptoms}")));
+    }
+    if let Some(more @ 1..) = others.len().checked_sub(LISTED_FINDINGS) {
         outln!("and {more} more");
     }
-    for signature in &summary.known_not_found {
-        unwrapped_row("not found", &format!("{signature}  (marked as known)"));
+    for name in &summary.known_not_found {
+        unwrapped_row("not found", &format!("{name}  (marked as known)"));
     }
 }
 
-fn print_details(finding: &CampaignFinding, folder: &Path) {
-    let run = &finding.smallest;
-    row("", &finding.description);
-    row("  found in", &format!("{} of {} ({})", finding.frequency(), finding.system, finding.status()));
-    row("  all had", &finding.in_common());
-    unwrapped_row("  smallest", &run.command);
-    // A regression test need not be shrunk or kept again.
-    if let Some(relative) = run.folder.as_ref().filter(|_| finding.test.is_none()) {
-        let mut arguments = quote(&folder.join(relative).to_string_lossy()).to_string();
-        if run.failures.first().is_some_and(|main| main.signature != finding.signature) {
-            arguments += &format!(" --signature {}", quote(finding.signature.as_str()));
-        }
-        match &finding.shrunk {
-            Some(shrunk) => {
-                row("  shrunk", &shrunk.size);
-                unwrapped_row("", &folder.join(&shrunk.folder).join("report.html").display().to_string());
-            }
-            None => unwrapped_row("", &format!("rashomon shrink {arguments}")),
-        }
-        unwrapped_row("  keep it", &format!("rashomon keep {arguments}"));
-    }
-    if finding.has_known_signature {
-        let reason = if finding.test.is_some() {
-            "names this test and the faults of these runs"
-        } else {
-            "applies to these runs: compare the faults"
-        };
-        row("  not known", &format!("the signature is listed, but no [[known]] block {reason}"));
-    }
-    if run.repeats_exactly == Some(false) {
-        row("", "NOT exactly reproducible: a second run had another hash");
+fn print_whole_run(finding: &CampaignFinding, folder: &Path, output: &Output) {
+    let Some(run) = finding.best_run().map(|relative| folder.join(relative)) else { return };
+    if let Ok(verdict) = read_verdict(&run) {
+        outln!("");
+        output.print(&verdict, &read_rounds(&run), None);
     }
 }
 
@@ -237,19 +256,6 @@ fn print_problems(summary: &Summary, folder: &Path) {
             // It quotes the log of the server.
             outln!("{}", printable_lines(&run.reason));
         }
-    }
-}
-
-/// The proof of the violation that has ended a swarm.
-fn print_first_failure(summary: &Summary, folder: &Path, output: &Output) {
-    let Some(run) = summary.combinations.iter().find_map(|combination| combination.first_failure.as_ref()) else {
-        return;
-    };
-    if let Some(relative) = &run.folder
-        && let Ok(verdict) = read_verdict(&folder.join(relative))
-    {
-        outln!("\nThe first one, seed {}:\n", run.seed);
-        output.print(&verdict, &read_rounds(&folder.join(relative)), None);
     }
 }
 

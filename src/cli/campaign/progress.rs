@@ -1,36 +1,83 @@
-//! What a campaign shows while it runs: a progress line, each finding at once, and each combination when it is finished.
+//! What a campaign shows while it runs: a live status, each finding at once, and each combination when it is finished.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use rashomon_campaign::{
-    CampaignFinding, CampaignPlan, CampaignRun, CombinationSummary, FailureHistory, Observer, Records, elapsed,
+    CampaignFinding, CampaignPlan, CampaignRun, CombinationSummary, Expectation, FailureHistory, Observer, Records,
+    RunStatus, elapsed,
 };
-use rashomon_report::Signature;
-use rashomon_report::describe::counted;
+use rashomon_report::describe::{count, counted, ellipsis};
+use rashomon_report::printable;
+use rashomon_search::FindingId;
 
-use super::print::{print_line, runs};
+use super::print::{contents, print_line, runs};
+use crate::cli::output::{GREEN, RED, YELLOW, colored, has_colors};
 
 const REFRESH: Duration = Duration::from_millis(200);
 /// Without a terminal, the first line of progress comes after this time. The pause then doubles, up to the maximum.
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
 const MAX_PAUSE: Duration = Duration::from_secs(300);
+const MAX_HEADLINE_CHARS: usize = 200;
 
 pub(super) struct ProgressLine {
     bar: ProgressBar,
     has_store: bool,
     /// The number of unfinished runs by the id of their combination.
     left: HashMap<String, u64>,
-    signatures: HashSet<Signature>,
+    /// Of the main failures so far. Some may turn out to have the same cause.
+    ids: HashSet<FindingId>,
+    totals: Totals,
     /// When the progress is printed next if there is no terminal, as the time since the start.
     next_line_at: Duration,
+}
+
+/// Of the runs since this command has started.
+#[derive(Default)]
+struct Totals {
+    valid: u64,
+    invalid: u64,
+    /// Including those without a verdict.
+    unknown: u64,
+    operations: u64,
+    faults: u64,
+}
+
+impl Totals {
+    fn add(&mut self, run: &CampaignRun) {
+        match run.outcome {
+            RunStatus::Valid => self.valid += 1,
+            RunStatus::Invalid => self.invalid += 1,
+            RunStatus::Unknown | RunStatus::Error => self.unknown += 1,
+        }
+        self.operations += run.operations.total;
+        self.faults += run.faults.values().map(|counts| counts.confirmed).sum::<u64>();
+    }
+
+    fn describe(&self, has_colors: bool) -> String {
+        let verdicts =
+            [(self.valid, "valid", GREEN), (self.invalid, "invalid", RED), (self.unknown, "unknown", YELLOW)];
+        let describe = |(runs, verdict, color)| {
+            let text = format!("{} {verdict}", count(runs));
+            if has_colors && runs > 0 { colored(&text, color) } else { text }
+        };
+        let verdicts = verdicts.map(describe).join(", ");
+        format!("{verdicts}; {} operations, {} faults", count(self.operations), count(self.faults))
+    }
 }
 
 impl ProgressLine {
     pub(super) fn new(has_store: bool) -> Self {
         let bar = ProgressBar::no_length();
-        Self { bar, has_store, left: HashMap::new(), signatures: HashSet::new(), next_line_at: FIRST_PAUSE }
+        Self {
+            bar,
+            has_store,
+            left: HashMap::new(),
+            ids: HashSet::new(),
+            totals: Totals::default(),
+            next_line_at: FIRST_PAUSE,
+        }
     }
 
     /// A pipe or the log of a CI job does not get the progress bar.
@@ -42,18 +89,13 @@ impl ProgressLine {
         self.next_line_at = now + now.min(MAX_PAUSE);
         let finished = self.bar.position();
         let share = if is_timed(plan) { runs(finished) } else { format!("{finished} of {}", runs(plan.runs())) };
-        errln!("{share} after {}{}", elapsed(now.as_secs_f64()), self.bar.message());
+        errln!("{share} after {}: {}", elapsed(now.as_secs_f64()), self.totals.describe(false));
     }
 
     /// Prints what is going to be run, and what is already done.
     fn print_start(&self, plan: &CampaignPlan, records: &Records, location: &str) {
         if plan.file.is_some() {
-            errln!(
-                "campaign {}: {} in {}",
-                plan.name,
-                runs(plan.runs()),
-                counted(plan.combinations.len(), "combination")
-            );
+            errln!("campaign {}: {}", plan.name, contents(plan));
         }
         if records.is_empty() {
             errln!("results in {location}");
@@ -72,14 +114,16 @@ impl ProgressLine {
         }
     }
 
-    fn print_new_findings(&mut self, plan: &CampaignPlan, run: &CampaignRun) {
+    fn print_if_new_failure(&mut self, plan: &CampaignPlan, run: &CampaignRun) {
         let combination = plan.combinations.iter().find(|combination| combination.id == run.combination);
-        let known = plan.known.for_test(combination.and_then(|combination| combination.regression_test()));
-        for failure in &run.failures {
-            if known.link_in(failure, run).is_none() && self.signatures.insert(failure.signature.clone()) {
-                self.bar.suspend(|| errln!("seed {} found {}", run.seed, failure.signature));
-                self.bar.set_message(format!(", {}", counted(self.signatures.len(), "finding")));
-            }
+        let Some(combination) = combination.filter(|it| it.expect == Expectation::Valid) else { return };
+        let known = plan.known_in(combination);
+        // The further failures of a run are mostly symptoms of its first one.
+        let Some(failure) = run.failures.iter().find(|failure| known.link_in(failure, run).is_none()) else { return };
+        let id = combination.finding_id(&failure.signature);
+        if self.ids.insert(id.clone()) {
+            let headline = printable(&ellipsis(&failure.description, MAX_HEADLINE_CHARS));
+            self.bar.suspend(|| errln!("seed {} found {id}: {headline}", run.seed));
         }
     }
 
@@ -103,30 +147,37 @@ impl Observer for ProgressLine {
             self.left.insert(combination.id.clone(), combination.count.saturating_sub(finished));
         }
         let template = if is_timed(plan) {
-            "{spinner} {human_pos} runs, {elapsed}{msg}"
+            "{spinner:.cyan} {elapsed:.bold}  {wide_msg}"
         } else {
-            "{bar:30} {human_pos} of {human_len} runs, {elapsed}{msg}"
+            "{bar:12.cyan} {elapsed:.bold}  {human_pos} of {human_len} runs: {wide_msg}"
         };
         if let Ok(style) = ProgressStyle::with_template(template) {
             self.bar.set_style(style);
         }
         self.bar.set_length(plan.runs());
         self.bar.set_position(records.of_plan(plan).count() as u64);
+        self.bar.set_message("waiting for the first run");
         self.bar.enable_steady_tick(REFRESH);
     }
 
     fn run_ended(&mut self, plan: &CampaignPlan, run: &CampaignRun, records: &Records) {
         self.bar.inc(1);
-        match plan.file {
-            Some(_) => self.print_if_finished(plan, &run.combination, records),
-            None => self.print_new_findings(plan, run),
+        self.totals.add(run);
+        self.bar.set_message(self.totals.describe(has_colors()));
+        self.print_if_new_failure(plan, run);
+        if plan.file.is_some() {
+            self.print_if_finished(plan, &run.combination, records);
         }
         self.print_progress_if_due(plan);
     }
 
     fn shrinking(&mut self, finding: &CampaignFinding, budget: Duration) {
         self.bar.finish_and_clear();
-        errln!("shrinking {} for up to {}; Ctrl-C skips that", finding.signature, elapsed(budget.as_secs_f64()));
+        errln!(
+            "shrinking {} for about {} to find its cause; Ctrl-C skips that",
+            finding.id,
+            elapsed(budget.as_secs_f64())
+        );
     }
 }
 

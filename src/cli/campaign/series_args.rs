@@ -11,15 +11,17 @@ use rashomon_search::KnownFindings;
 
 use crate::cli::{Failure, Output};
 
+const SHRINK_TIME_VARIABLE: &str = "RASHOMON_SHRINK_TIME";
+
 #[derive(Args, Clone, Default, PartialEq)]
 #[command(next_help_heading = "Many runs")]
 pub(crate) struct SeriesArgs {
     #[command(flatten)]
     findings: FindingArgs,
-    /// Start again instead of continuing an interrupted series
+    /// Start again instead of continuing an interrupted search
     #[arg(long, conflicts_with = "store")]
     restart: bool,
-    /// Run only part I of N equal parts, such as 2/5 [default: with a campaign file or --store, as the variables of Slurm, Kubernetes or the CI server say]
+    /// Run only part I of N equal parts, such as 2/5 [default: for `campaign` or with --store, as the variables of Slurm, Kubernetes or the CI server say]
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
     /// Run everything, whatever the variables of Slurm, Kubernetes or the CI server say
@@ -31,7 +33,9 @@ pub(crate) struct SeriesArgs {
     /// Version of your own systems, such as a commit [default: the description, the images, and the files that the runs load]
     #[arg(long, value_name = "TEXT")]
     tested_version: Option<String>,
-    /// Further time for shrinking new findings of simulated runs; 0s for none [default: a fifth of the time of the series, if that is at least 20s]
+    /// Further time for shrinking and explaining findings; 0s for none [default: a fifth of the search, but at least 30s]
+    ///
+    /// The environment variable `RASHOMON_SHRINK_TIME` replaces the default.
     #[arg(long, value_name = "DURATION", value_parser = rashomon_plan::parse_duration)]
     shrink_time: Option<Duration>,
 }
@@ -41,7 +45,7 @@ pub(super) struct FindingArgs {
     /// TOML file with findings that neither end the search nor change the exit code (docs/guides/findings.md)
     #[arg(long, value_name = "FILE")]
     known: Option<PathBuf>,
-    /// File that keeps the failures of earlier series [default: for a campaign file, history.json in the folder of its campaigns]
+    /// File that keeps the failures of earlier searches [default: for a campaign file, history.json in the folder of its campaigns]
     #[arg(long, value_name = "FILE")]
     findings_history: Option<PathBuf>,
 }
@@ -61,13 +65,28 @@ impl SeriesArgs {
             store: self.store.clone(),
             tested_version: self.tested_version.clone(),
             threads: threads.map(usize::from),
-            shrink_time: self.shrink_time,
+            shrink_time: self.shrink_time().map_err(Failure::Input)?,
         })
     }
 
-    /// Parallel jobs of a pipeline often run different tests, and nothing merges them. So a swarm is only split on request.
+    /// Whether an option needs the summary of a search, even if that only has one run.
+    pub(crate) fn needs_summary(&self) -> bool {
+        Self { no_shard: false, shrink_time: None, ..self.clone() } != Self::default()
+    }
+
+    pub(crate) fn asks_for_shrinking(&self) -> bool {
+        self.shrink_time.is_some_and(|time| !time.is_zero())
+    }
+
+    /// Parallel jobs of a pipeline often run different tests, and nothing merges them. So `rashomon test` is only split on request.
     pub(crate) fn for_swarm(&self) -> Self {
         Self { no_shard: self.no_shard || self.store.is_none(), ..self.clone() }
+    }
+
+    fn shrink_time(&self) -> Result<Option<Duration>> {
+        let (None, Ok(text)) = (self.shrink_time, env::var(SHRINK_TIME_VARIABLE)) else { return Ok(self.shrink_time) };
+        let time = rashomon_plan::parse_duration(&text).map_err(anyhow::Error::msg);
+        time.map(Some).with_context(|| format!("reading {SHRINK_TIME_VARIABLE}"))
     }
 
     fn shard(&self) -> Result<Option<Shard>> {

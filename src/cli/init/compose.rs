@@ -1,14 +1,14 @@
 //! `rashomon init --from compose.yaml`: writes a description that refers to a compose file.
 
-use std::path::{self, Path};
-use std::process::ExitCode;
+use std::path::Path;
 
 use anyhow::anyhow;
 use rashomon_description::description::compose::{ClientTarget, ComposeFile};
 use rashomon_plan::quote;
 use rashomon_report::printable_lines;
+use rashomon_run::project;
 
-use super::{Failure, create};
+use super::{Failure, absolute, create, exists, ignore_results, project_file, system_name};
 use crate::systems::CATALOG;
 
 const HTTP: &str = r#"# Replace these by the requests of your API. If it is not a register, see docs/guides/your-workload.md.
@@ -23,20 +23,14 @@ const OWN_WORKLOAD: &str = r#"# Without `port` and `protocol`, the test commands
 const BLANK: &str = "???";
 const COCKROACH_PORT: u16 = 26257;
 
-/// Writes the description into `folder`, by default that of the compose file.
-pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Failure> {
+/// Writes the description and a project file into `folder`, by default that of the compose file.
+pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<(), Failure> {
     let mut file = ComposeFile::read(compose).map_err(|error| Failure::Input(error.into()))?;
-    // `rashomon test FOLDER` looks for a file with the name of the folder.
-    let name = folder
-        .and_then(|folder| folder.file_name()?.to_str())
-        .map_or_else(|| file.system_name().to_lowercase(), str::to_lowercase);
+    let folder_name = folder.and_then(|folder| folder.file_name()?.to_str());
+    let name = folder_name.map_or_else(|| system_name(file.system_name()), system_name);
     let folder = folder.or(compose.parent()).unwrap_or(Path::new(""));
-    let absolute =
-        |path: &Path| path::absolute(Path::new(".").join(path)).map_err(|error| Failure::Input(error.into()));
     let from = absolute(folder)?;
     let to = absolute(compose)?;
-    let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
-    let name = if name.starts_with(|c: char| c.is_ascii_lowercase()) { name } else { format!("system-{name}") };
 
     let mut lines = vec![format!("name = \"{name}\"\ncompose = {}\n", serde_json::Value::from(relative(&from, &to)))];
     let tools = file.remove_unsupported_tools();
@@ -66,6 +60,11 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
     }
     let toml = format!("{name}.toml");
     create(folder, &[(&toml, &lines.concat())])?;
+    // A project can have several descriptions.
+    if !exists(&folder.join(project::FILE)) {
+        create(folder, &[(project::FILE, &project_file(&toml))])?;
+    }
+    ignore_results(folder)?;
 
     let path = folder.join(&toml).to_string_lossy().into_owned();
     let summary = if is_complete {
@@ -80,7 +79,7 @@ pub(super) fn run(compose: &Path, folder: Option<&Path>) -> Result<ExitCode, Fai
     summary.extend(tools.iter().map(|tool| format!("  {tool} is left out: it is a tool with unsupported keys")));
     outln!("\n{}\n\n{}", printable_lines(&summary.join("\n")), printable_lines(&advice));
     outln!("\nRun the first test:\n\n  rashomon test {} --time-limit 10s", quote(&path));
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// The name of a service as a key of TOML.

@@ -1,101 +1,115 @@
-//! `rashomon init`: creates a folder with a small server, a client and their description, as a start for testing your
-//! own server.
+//! `rashomon init`: creates a project, with a small working example that the user replaces with their own system.
 
 mod compose;
+mod template;
 
 use std::fs::{self, File};
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context, anyhow};
-use clap::{Args, ValueEnum};
+use clap::Args;
+use rashomon_plan::quote;
+use rashomon_run::project;
 
 use super::Failure;
-use rashomon_plan::quote;
+use template::{Example, Template};
+
+/// Where coding agents look for the skills of a repository.
+const SKILL_PATH: &str = ".agents/skills/rashomon/SKILL.md";
+
+const EXAMPLES: &str = "\
+Examples:
+  rashomon init my-engine --template storage    a project for a storage engine
+  rashomon init --from compose.yaml             a project for the services of a compose file
+  rashomon init --skill                         instructions for a coding agent that sets up the tests
+
+Existing files are never changed.";
 
 #[derive(Args)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct InitArgs {
-    /// Folder to create; its name becomes the name of the system
-    #[arg(required_unless_present = "from")]
+    /// Folder of the project, which also names the system [default: the current folder]
     folder: Option<PathBuf>,
-    /// Describe the services of this compose file instead of an example [default folder: that of the file]
-    #[arg(long, value_name = "FILE", conflicts_with = "language")]
+    /// Kind of example to start from
+    #[arg(long, value_enum, value_name = "KIND", default_value_t = Template::Service)]
+    template: Template,
+    /// Start from the services of this compose file instead [default folder: that of the file]
+    #[arg(long, value_name = "FILE", conflicts_with = "template")]
     from: Option<PathBuf>,
-    /// Language of the client program; `http` needs no program, only a TOML file
-    #[arg(long, value_enum, default_value_t = Language::Python)]
-    language: Language,
+    /// Only write instructions for coding agents, to .agents/skills/rashomon/SKILL.md
+    #[arg(long, conflicts_with_all = ["template", "from"])]
+    skill: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum Language {
-    Python,
-    Go,
-    Javascript,
-    Rust,
-    Http,
-}
-
-/// A file of `examples/`, where it is tested.
-macro_rules! example {
-    ($path:literal) => {
-        include_str!(concat!("../../../examples/", $path))
-    };
-}
-
-const SERVER: (&str, &str) = ("server.py", example!("python/server.py"));
-
-impl Language {
-    /// The description, and the other files with their names.
-    fn files(self) -> (&'static str, &'static [(&'static str, &'static str)]) {
-        match self {
-            Self::Python => (example!("python/kv.toml"), &[SERVER, ("client.py", example!("python/client.py"))]),
-            Self::Go => (
-                example!("go/kv.toml"),
-                &[("server.go", example!("go/server.go")), ("client.go", example!("go/client.go"))],
-            ),
-            Self::Javascript => {
-                (example!("javascript/kv.toml"), &[SERVER, ("client.js", example!("javascript/client.js"))])
-            }
-            Self::Rust => (
-                include_str!("kv.toml"),
-                // Links to `examples/rust-client/`: `cargo package` leaves out folders with a Cargo.toml.
-                &[SERVER, ("Cargo.toml", include_str!("manifest.toml")), ("src/main.rs", include_str!("client.rs"))],
-            ),
-            Self::Http => (example!("python/http.toml"), &[SERVER]),
-        }
-    }
-}
-
-/// Writes the files, and prints the command for the first test. Existing files are never changed.
+/// Writes the files, and prints the command for the first test.
 pub(crate) fn run(args: &InitArgs) -> Result<ExitCode, Failure> {
+    let folder = args.folder.as_deref().unwrap_or(Path::new(""));
     if let Some(file) = &args.from {
-        return compose::run(file, args.folder.as_deref());
+        compose::run(file, args.folder.as_deref())?;
+    } else if args.skill {
+        create(folder, &[(SKILL_PATH, include_str!("SKILL.md"))])?;
+        outln!("\nIf your agent reads its skills from another folder, move the folder `rashomon` there.");
+    } else {
+        create_from_template(args.template, folder)?;
     }
-    let folder = &args.folder.clone().unwrap_or_default();
-    let name = folder.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    let is_name = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-    if !name.starts_with(|c: char| c.is_ascii_lowercase()) || !name.chars().all(is_name) {
-        return Err(Failure::Input(anyhow!("{name:?} can't be a name: use lower-case letters, digits and dashes")));
-    }
-    let (description, others) = args.language.files();
-    let description = description.replace("name = \"kv\"", &format!("name = \"{name}\"")).replace("../python/", "./");
-    let description = description + include_str!("safe.toml");
-    let toml = format!("{name}.toml");
-    let mut files = vec![(toml.as_str(), description.as_str())];
-    files.extend(others);
-    create(folder, &files)?;
-    let path = folder.join(&toml);
-    outln!("\n`command` in {toml} starts the server. `--set bug=lost-writes --nemesis kill` shows a failure.");
-    outln!("\nRun the first test:\n\n  rashomon test {} --time-limit 10s", quote(&path.to_string_lossy()));
     Ok(ExitCode::SUCCESS)
+}
+
+fn create_from_template(template: Template, folder: &Path) -> Result<(), Failure> {
+    let name = system_name(&absolute(folder)?.file_name().unwrap_or_default().to_string_lossy());
+    let example = template.example();
+    let description_file = format!("{name}.toml");
+    let description = example.description_for(&name);
+    let project_file = project_file(&description_file);
+    let mut files = vec![(project::FILE, project_file.as_str()), (&description_file, &description)];
+    files.extend(example.programs);
+    create(folder, &files)?;
+    ignore_results(folder)?;
+
+    let Example { file_with_bug, guide, .. } = example;
+    outln!("\nTo see a finding, set PLANTED_BUG = True in {file_with_bug}.");
+    outln!("Then replace the example with your own system, as docs/guides/{guide} shows.");
+    let is_here = folder.components().all(|component| component == path::Component::CurDir);
+    let enter = if is_here { String::new() } else { format!("cd {} && ", quote(&folder.to_string_lossy())) };
+    outln!("\nRun the first test:\n\n  {enter}rashomon test");
+    Ok(())
+}
+
+fn absolute(path: &Path) -> Result<PathBuf, Failure> {
+    path::absolute(Path::new(".").join(path)).map_err(|error| Failure::Input(error.into()))
+}
+
+/// The closest name that a description can have. `rashomon test FOLDER` looks for a file with the name of the folder.
+fn system_name(wanted: &str) -> String {
+    let name = wanted.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+    let is_project_file = format!("{name}.toml") == project::FILE;
+    if name.starts_with(|c: char| c.is_ascii_lowercase()) && !is_project_file { name } else { format!("system-{name}") }
+}
+
+/// The text of a project file that searches one system.
+fn project_file(description_file: &str) -> String {
+    format!(
+        "# `rashomon test` runs the tests in regressions/, and then searches for this long.\n\
+         for = \"1m\"\n\n[[search]]\nsystem = \"./{description_file}\"\n"
+    )
+}
+
+/// Results are large, and belong to one machine.
+fn ignore_results(folder: &Path) -> Result<(), Failure> {
+    const FILE: &str = ".gitignore";
+    if exists(&folder.join(FILE)) { Ok(()) } else { create(folder, &[(FILE, "/results/\n__pycache__/\n")]) }
+}
+
+fn exists(path: &Path) -> bool {
+    path.symlink_metadata().is_ok()
 }
 
 /// Writes files, each with its name and content, unless one of them exists.
 fn create(folder: &Path, files: &[(&str, &str)]) -> Result<(), Failure> {
-    if let Some((existing, _)) = files.iter().find(|(file, _)| folder.join(file).symlink_metadata().is_ok()) {
-        let path = folder.join(existing);
-        return Err(Failure::Input(anyhow!("{} exists already: choose another folder", path.display())));
+    if let Some(path) = files.iter().map(|(file, _)| folder.join(file)).find(|path| exists(path)) {
+        return Err(Failure::Input(anyhow!("{} exists already: remove it, or choose another folder", path.display())));
     }
     for (file, content) in files {
         let path = folder.join(file);

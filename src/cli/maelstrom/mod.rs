@@ -13,6 +13,7 @@ use rashomon_maelstrom::{REAL_TIME_ADVICE, is_logged_message};
 use rashomon_run::args::{Assignment, FaultArgs, Level, Millis, Program, RunArgs, UpTo};
 use rashomon_workloads::RequestedConsistency;
 
+use super::given_options::GivenOptions;
 use super::output::OutputArgs;
 use super::{Failure, serve, test};
 use nodes::{ChosenNodes, NodeNameArgs};
@@ -157,7 +158,8 @@ pub(crate) fn run(mut args: MaelstromArgs) -> Result<ExitCode, Failure> {
     let earlier_folder = latest.canonicalize().ok();
     let process = std::process::id();
     let result = test::run(&test::TestArgs {
-        system: "maelstrom".into(),
+        given: GivenOptions::default(),
+        system: Some("maelstrom".into()),
         seed: args.seed,
         count: Some(args.test_count),
         duration: None,

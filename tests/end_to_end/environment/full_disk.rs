@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use super::can_simulate_python;
-use crate::rashomon::{BINARY, FIXED_CLOCK, Finish, has, split};
+use crate::rashomon::{BINARY, Finish, TEST_VARIABLES, has, split};
 use crate::virtual_time::server_with;
 
 /// Tests a server with stale reads. Its history needs more space than there is.
@@ -16,7 +16,7 @@ fn expect_violation(options: &str) {
     let mut command = Command::new("unshare");
     command.args(["--map-root-user", "--mount", "sh", "-c", SCRIPT, "sh", BINARY, "test", &server]);
     command.args(split("--set stale=yes --nemesis none --clients 2 --rate 200 --seed 1")).args(split(options));
-    command.envs(FIXED_CLOCK).current_dir(folder.path()).finish().expect_printed(1, &["linearizability: "]);
+    command.envs(TEST_VARIABLES).current_dir(folder.path()).finish().expect_printed(1, &["linearizability: "]);
 }
 
 #[test]

@@ -117,7 +117,7 @@ fn events_are_in_order_and_filtered_and_have_no_secrets_or_control_characters() 
     flate2::read::GzDecoder::new(fs::File::open(&file).unwrap()).read_to_end(&mut bytes).unwrap();
     assert!(!String::from_utf8_lossy(&bytes).contains(TOKEN));
     fs::write(file, "damaged").unwrap();
-    show(&run, "").expect_error(254, &["events.gz", "rashomon replay"]);
+    show(&run, "--events").expect_error(254, &["events.gz", "rashomon replay"]);
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn a_plan_in_a_second_checkout_tests_that_one() {
     let line =
         format!("test {0}/shop.toml --schedule {0}/faults.toml --simulate --seed 1", shop.project.path().display());
     for arguments in [line.as_str(), "replay results/latest --allow-commands"] {
-        let output = rashomon(&split(arguments)).current_dir(&branch).finish();
+        let output = rashomon(&split(arguments)).arg("--verbose").current_dir(&branch).finish();
         assert!(output.stdout.contains("charged: valid") && !output.stderr.contains("checkout"), "{output}");
     }
 }

@@ -6,7 +6,7 @@ use rashomon_testing::shifted_seed;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::rashomon::{BINARY, CommandOutput, FIXED_CLOCK, Finish, can_build_sandboxes, rashomon, read_json, split};
+use crate::rashomon::{BINARY, CommandOutput, Finish, TEST_VARIABLES, can_build_sandboxes, rashomon, read_json, split};
 
 const DESCRIPTION: &str = include_str!("../../../tools/bug-benchmark/planted/raft.toml");
 const RELAY: &str = "test ./raft.toml --scenario relay --nodes 3 --set value_bytes=0 --set snapshot_entries=50 --set trailing_entries=5";
@@ -26,7 +26,7 @@ impl Project {
     }
 
     fn run(&self, arguments: &str) -> CommandOutput {
-        rashomon(&split(arguments)).envs(FIXED_CLOCK).current_dir(&self.0).finish()
+        rashomon(&split(arguments)).envs(TEST_VARIABLES).current_dir(&self.0).finish()
     }
 
     fn simulate(&self, options: &str) -> CommandOutput {

@@ -9,13 +9,20 @@ use crate::browser::Browser;
 
 /// The chance that these runs miss one of the rarer bugs is 1 in 35,000.
 const RUNS: u64 = 50;
+const SCREEN_LINES: usize = 36;
+
+/// The signatures of these findings, and of their symptoms.
+fn with_symptoms(findings: &serde_json::Value) -> Vec<String> {
+    let symptoms = findings.as_array().unwrap().iter().flat_map(|finding| signatures(&finding["symptoms"]));
+    signatures(findings).into_iter().chain(symptoms).collect()
+}
 
 /// Returns their signatures.
 fn three_bugs_give_three_findings(project: &Project, [frequent, rare]: [&str; 2]) -> Vec<String> {
     let seeds = format!("--seed {} --count {RUNS}", shifted_seed(1));
     let output = project.run(&format!("{SERVER} {seeds} --keep-going --out all"));
     output.expect_printed(1, &["3 findings in 50 runs", frequent, rare]);
-    assert!(output.stdout.lines().count() <= 45, "it fits on a screen: {output}");
+    assert!(output.stdout.lines().count() <= 3 * SCREEN_LINES, "each finding fits on a screen: {output}");
     let summary = project.summary("all");
     let found = signatures(&summary["findings"]);
     assert_eq!(project.read("all", "junit.xml").matches("<failure ").count(), 3);
@@ -71,14 +78,57 @@ class Handler"#;
     project.write("server.py", &include_str!("server.py").replace("class Handler", add));
     project.mark_known(&["crash: panic: nil at main.metrics".into()]);
     let output = project.run(&format!("{SERVER} --known known.toml"));
-    output.expect_printed(1, &["2 findings", "nil at main.commit", "liveness: stalled requests", "--signature"]);
+    output.expect_printed(1, &["2 findings", "nil at main.commit", "liveness: stalled requests"]);
+}
+
+#[test]
+fn a_finding_is_explained_by_experiments_and_its_id_works_in_other_commands() {
+    let Some(project) = Project::with_server("python3", PYTHON) else { return };
+    // Without bugs, the server still forgets everything when it is killed.
+    project.write("server.py", &include_str!("server.py").replace("writes != FAILING_WRITE", "True"));
+    let fault = |name, at| format!("[[fault]]\nname = '{name}'\nat = '{at}'\nduration = '100ms'\n");
+    project.write("faults.toml", &(fault("pause", "300ms") + &fault("kill", "1s")));
+    let search = "test ./sets.toml --simulate --schedule faults.toml --time-limit 2s --clients 2 --rate 20 --set bugs=4 \
+                  --kernel-behavior none --seed 1 --count 2 --threads 1";
+    let output = project.run(&format!("{search} --shrink-time 1h"));
+    let finding = &project.summary("results")["findings"][0];
+    let id = finding["id"].as_str().unwrap();
+    output.expect_printed(1, &["needs a kill (the run fails with", &format!("rashomon keep {id}")]);
+    assert_eq!(finding["shrunk"]["causes"]["needed"], serde_json::json!(["a kill"]));
+    assert!(output.stderr.contains(&format!("found {id}: ")), "{output}");
+    assert!(output.stdout.lines().count() <= SCREEN_LINES && !output.stdout.contains("latency"), "{output}");
+
+    let shown = project.run(&format!("show {id}"));
+    let (screen, known) = shown.stdout.split_once("\nTo set it aside").expect("the lines for the known list");
+    assert!(output.stdout.contains(screen), "{output}\n{shown}");
+    project.run(&format!("show results/{id} --kind fault")).expect_printed(0, &["kill #0 began"]);
+    project.run(&format!("replay {id} --allow-commands")).expect_printed(1, &["exactly reproducible"]);
+    project.run("keep 000000").expect_error(254, &["no search in results has the finding 000000"]);
+
+    let block = &known[known.find("[[known]]").unwrap()..];
+    project.write("known.toml", &block.replace("link = \"\"", "link = 'T-1'"));
+    let again = project.run(&format!("{search} --known known.toml"));
+    assert!(again.code != Some(1) && again.stdout.contains(&format!("known       {id} ")), "{again}");
+}
+
+#[test]
+fn a_finding_blames_nothing_without_experiments_and_can_be_shrunk_later() {
+    let project = Project::new();
+    let output = project.run(&format!("{INVALID} --seed 1 --count 3"));
+    output.expect_printed(1, &["cause not known yet"]);
+    assert!(!output.stdout.contains("  needs "), "{output}");
+
+    let id = project.summary("results")["findings"][0]["id"].as_str().unwrap().to_owned();
+    let shrunk = project.run(&format!("shrink {id} --time-budget 1s --threads 1"));
+    shrunk.expect_printed(0, &["-shrunk/report.html"]);
+    assert!(project.run(&format!("show {id}")).stdout.starts_with(&shrunk.stdout), "{shrunk}");
 }
 
 #[test]
 fn a_known_finding_that_prevents_all_other_checks_is_no_pass() {
     let project = Project::new();
     project.run(&format!("{INVALID} --seed 1 --count 3 --keep-going")).expect_printed(1, &["3 invalid"]);
-    project.mark_known(&signatures(&project.summary("results")["findings"]));
+    project.mark_known(&with_symptoms(&project.summary("results")["findings"]));
     let output = project.run(&format!("{INVALID} --seed 1 --count 3 --known known.toml"));
     output.expect_code(2);
 }
@@ -90,7 +140,7 @@ fn a_known_finding_of_a_campaign_also_sets_its_earlier_violations_aside() {
     let runs = "[[runs]]\nsystem = 'raft'\nsimulate = true\nseed = 1\ncount = 5\nbug = 'RD-01'\n";
     project.write("nightly.toml", runs);
     project.run("campaign nightly.toml").expect_code(1);
-    let mut found = signatures(&project.summary("results")["findings"]);
+    let mut found = with_symptoms(&project.summary("results")["findings"]);
     found.push("crash: fixed *".into());
     project.mark_known(&found);
     project.write("nightly.toml", &(fs::read_to_string(project.path("known.toml")).unwrap() + runs));
@@ -102,7 +152,8 @@ fn mistakes_in_known_findings_are_reported_before_anything_runs() {
     let project = Project::new();
     for (text, problem) in [
         ("[[known]]\nsignature = 'a'", "known.toml:1:1: this block needs a link"),
-        ("[[known]]\nsignature = '*'\nlink = 'a'", "needs the signature of a finding"),
+        ("[[known]]\nsignature = '*'\nlink = 'a'", "needs the id or the signature of a finding"),
+        ("[[known]]\nid = 'lost'\nlink = 'a'", "known.toml:2:6: \"lost\" is not the id of a finding"),
         ("[[known]]\nsignature = 'a'\nlnk = 'a'", "known.toml:3:1: unknown key"),
         ("[known]\nsignature = 'a'", "two brackets"),
     ] {

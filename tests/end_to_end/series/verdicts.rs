@@ -71,8 +71,9 @@ fn a_failed_build_does_not_leave_an_earlier_pass_as_the_latest_result() {
 fn a_swarm_prints_the_proof_also_if_its_last_run_fails() {
     // This shard has one run.
     let swarm = format!("{INVALID} --seed 1 --count 2 --shard 1/2");
-    Project::new().run(&swarm).expect_printed(1, &["of 1 run", "The first one, seed", "INVALID"]);
-    let output = Project::new().run(&format!("{swarm} --keep-going"));
-    output.expect_code(1);
-    assert!(!output.stdout.contains("The first one"), "{output}");
+    for options in ["", "--keep-going"] {
+        Project::new()
+            .run(&format!("{swarm} {options}"))
+            .expect_printed(1, &["of 1 run", "FINDING ", "rashomon keep "]);
+    }
 }

@@ -1,17 +1,19 @@
-//! One `[[runs]]` block: a matrix of options.
+//! One `[[runs]]` or `[[search]]` block: a matrix of options.
 
 use std::collections::BTreeMap;
 
 use rashomon_plan::is_version;
 use rashomon_run::regression_file::is_regression_test;
+use toml::de::DeValue;
 
-use super::value::{Key, Options, Value, alternatives, number, product, text, unknown_key};
+use super::value::{Key, Options, Value, alternatives, implied, number, product, text, unknown_key};
 use super::{Problem, Reader};
 use crate::{Combination, Expectation, OptionValue};
 
 /// These options come first in names, and determine which values the others can have.
-const FIRST: [&str; 6] = [SYSTEM, VERSION, "simulate", "workload", "set", "bug"];
-const SYSTEM: &str = "system";
+const FIRST: [&str; 6] = [SYSTEM, VERSION, SIMULATE, "workload", "set", "bug"];
+pub(super) const SYSTEM: &str = "system";
+const SIMULATE: &str = "simulate";
 /// Becomes part of the system: `etcd@3.6`.
 const VERSION: &str = "version";
 /// The keys of a block that are not options of `rashomon test`.
@@ -26,6 +28,12 @@ impl Reader {
         let get = |name: &str| entries.get(name).map(|(_, value)| *value);
         if get(SYSTEM).is_none() {
             return Err(Problem::new(at, "this block has no system; add a line such as system = \"raft\""));
+        }
+        if let Some((key, _)) = entries.get("for") {
+            return Err(Problem::new(
+                key.span().start,
+                "all searches share their time: move `for` to the top of the file",
+            ));
         }
         let matrix = self.matrix(entries, at)?;
         let kept = match get("exclude") {
@@ -59,6 +67,32 @@ impl Reader {
             })
         };
         kept.into_iter().map(combination).collect()
+    }
+
+    /// The combinations of a `[[search]]` block. They run until the time is up, by default in virtual time.
+    pub(super) fn searches(
+        &self,
+        block: Entries<'_, '_>,
+        defaults: &Entries<'_, '_>,
+        at: usize,
+    ) -> Result<Vec<Combination>, Problem> {
+        if let Some((key, _)) = block.get("count") {
+            let text = "a search is limited by time: set `for` at the top of the file, or use a [[runs]] block";
+            return Err(Problem::new(key.span().start, text));
+        }
+        let (key, value) = implied(SIMULATE, DeValue::Boolean(true), at);
+        let mut entries = self.with_defaults(block, defaults, at)?;
+        entries.entry(SIMULATE).or_insert((&key, &value));
+        let mut searches = self.combinations(&entries, at)?;
+        for search in &mut searches {
+            if is_regression_test(&self.folder.join(&search.system).to_string_lossy()) {
+                return Err(Problem::new(search.at, "a regression test is not a search: use a [[runs]] block"));
+            }
+            search.is_timed = true;
+            search.count = Combination::MAX_COUNT;
+            search.min_count = 1;
+        }
+        Ok(searches)
     }
 
     /// Adds the defaults that apply to the systems of a block.

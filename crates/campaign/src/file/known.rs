@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use rashomon_search::{KnownFinding, KnownFindings};
+use rashomon_search::{FindingId, InvalidFindingId, KnownFinding, KnownFindings};
 use toml::de::DeTable;
 
 use super::value::{Value, elements, text, unknown_key};
 use super::{FileError, Problem, blocks};
 
-const KEYS: [&str; 4] = ["signature", "faults", "test", "link"];
+const KEYS: [&str; 5] = ["id", "signature", "faults", "test", "link"];
 
 /// Reads the `[[known]]` blocks in the text of the file with this path. It may be a campaign file.
 ///
@@ -41,9 +41,13 @@ pub(super) fn read_blocks(value: &Value<'_>) -> Result<KnownFindings, Problem> {
         }
         let field = |name| entries.get(name).map_or(Ok(String::new()), |(_, value)| text(name, value));
         let signature = field("signature")?;
-        // Such a pattern would hide every future bug.
-        if !signature.contains(char::is_alphanumeric) {
-            return Err(Problem::new(at, "this block needs the signature of a finding: copy it from the summary"));
+        let ids = entries.get("id").map(|(_, value)| ids(value)).transpose()?.unwrap_or_default();
+        if !ids.is_empty() && !signature.is_empty() {
+            return Err(Problem::new(at, "this block has an id and a signature: remove one of them"));
+        }
+        // A pattern such as `*` would hide every future bug.
+        if ids.is_empty() && !signature.contains(char::is_alphanumeric) {
+            return Err(Problem::new(at, "this block needs the id or the signature of a finding"));
         }
         let link = field("link")?;
         if link.trim().is_empty() {
@@ -54,9 +58,16 @@ pub(super) fn read_blocks(value: &Value<'_>) -> Result<KnownFindings, Problem> {
         if test.as_ref().is_some_and(|path| Path::new(path).file_name().is_none()) {
             return Err(Problem::new(at, "test needs the path of a regression test, such as regressions/lost.toml"));
         }
-        known.push(KnownFinding { signature, faults, test, link });
+        known.push(KnownFinding { ids, signature, faults, test, link });
     }
-    Ok(KnownFindings(known))
+    Ok(KnownFindings::new(known))
+}
+
+fn ids(value: &Value<'_>) -> Result<Vec<FindingId>, Problem> {
+    let parse = |id: &Value<'_>| {
+        text("id", id)?.parse().map_err(|error: InvalidFindingId| Problem::new(id.span().start, error.to_string()))
+    };
+    elements("id", value)?.into_iter().map(parse).collect()
 }
 
 fn fault_kinds(value: &Value<'_>) -> Result<BTreeSet<String>, Problem> {

@@ -3,6 +3,7 @@
 mod block;
 mod known;
 mod problem;
+mod regressions;
 mod value;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use std::time::Duration;
 
 use rashomon_plan::parse_duration;
 use rashomon_run::args::RunArgs;
+use rashomon_run::project::is_project_file;
 use rashomon_search::KnownFindings;
 use toml::de::{DeTable, DeValue};
 
@@ -24,18 +26,21 @@ use value::{Value, check_size, text, unknown_key};
 /// The maximum number of combinations. More are most likely a mistake in the matrix.
 const MAX_COMBINATIONS: usize = 10_000;
 const DEFAULT_RUN_TIMEOUT: Duration = Duration::from_secs(600);
-const KEYS: [&str; 5] = ["time-budget", "run-timeout", "defaults", "runs", "known"];
+const DEFAULT_SEARCH_TIME: Duration = Duration::from_secs(60);
+const KEYS: [&str; 7] = ["for", "time-budget", "run-timeout", "defaults", "search", "runs", "known"];
 
 /// What a campaign file contains.
 #[derive(Clone, PartialEq, Debug)]
 pub struct CampaignFile {
     /// No run starts after this time.
     pub time_budget: Option<Duration>,
-    /// How long one run may take, including its start and its checks.
-    pub run_timeout: Duration,
+    /// How long all searches take together.
+    pub search_time: Duration,
+    /// How long one run may take, including its start and its checks. A project has no limit by default, like any other `rashomon test`.
+    pub run_timeout: Option<Duration>,
     /// The findings that don't fail the campaign.
     pub known: KnownFindings,
-    /// The combinations, in the order of the file. Their options are known, but their values are not checked yet.
+    /// The regression tests of a project, the `[[runs]]`, and then the searches. Their options are known, but their values are not checked yet.
     pub combinations: Vec<Combination>,
 }
 
@@ -46,6 +51,7 @@ struct Reader {
     default_seed: u64,
     /// It contains the campaign file.
     folder: PathBuf,
+    is_project: bool,
 }
 
 impl CampaignFile {
@@ -56,7 +62,8 @@ impl CampaignFile {
     pub fn parse(text: &str, path: &str, default_seed: u64) -> Result<Self, FileError> {
         let mut problems = Vec::new();
         let folder = Path::new(path).with_file_name("");
-        let file = read(text, &Reader { options: RunArgs::names(), default_seed, folder }, &mut problems);
+        let is_project = is_project_file(Path::new(path));
+        let file = read(text, &Reader { options: RunArgs::names(), default_seed, folder, is_project }, &mut problems);
         if problems.is_empty() { Ok(file) } else { Err(FileError::new(path, text, problems)) }
     }
 }
@@ -64,7 +71,8 @@ impl CampaignFile {
 fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignFile {
     let mut file = CampaignFile {
         time_budget: None,
-        run_timeout: DEFAULT_RUN_TIMEOUT,
+        search_time: DEFAULT_SEARCH_TIME,
+        run_timeout: (!reader.is_project).then_some(DEFAULT_RUN_TIMEOUT),
         known: KnownFindings::default(),
         combinations: Vec::new(),
     };
@@ -77,23 +85,30 @@ fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignF
     };
     let mut defaults = BTreeMap::new();
     let mut runs = Vec::new();
+    let mut searches = Vec::new();
     for (key, value) in table.get_ref() {
         let read = match &**key.get_ref() {
+            "for" => duration("for", value).map(|time| file.search_time = time),
             "time-budget" => duration("time-budget", value).map(|budget| file.time_budget = Some(budget)),
-            "run-timeout" => duration("run-timeout", value).map(|timeout| file.run_timeout = timeout),
+            "run-timeout" => duration("run-timeout", value).map(|timeout| file.run_timeout = Some(timeout)),
             "defaults" => entries(value).map(|read| defaults = read),
+            "search" => blocks("search", value).map(|read| searches = read),
             "runs" => blocks("runs", value).map(|read| runs = read),
             "known" => known::read_blocks(value).map(|read| file.known = read),
             _ => Err(unknown_key(key, &KEYS)),
         };
         problems.extend(read.err());
     }
-    if runs.is_empty() && problems.is_empty() {
-        problems.push(Problem::new(0, "there is nothing to run: add a [[runs]] block with a system"));
+    if let Some(value) = table.get_ref().get("for").filter(|_| searches.is_empty() && problems.is_empty()) {
+        problems.push(Problem::new(value.span().start, "`for` is the time of the searches: add a [[search]] block"));
     }
-    for (at, block) in runs {
+    let runs = runs.into_iter().map(|(at, block)| {
         let entries = reader.with_defaults(block, &defaults, at);
-        match entries.and_then(|entries| reader.combinations(&entries, at)) {
+        (at, entries.and_then(|entries| reader.combinations(&entries, at)))
+    });
+    let searches = searches.into_iter().map(|(at, block)| (at, reader.searches(block, &defaults, at)));
+    for (at, combinations) in runs.chain(searches) {
+        match combinations {
             Ok(combinations) => file.combinations.extend(combinations),
             Err(problem) => problems.push(problem),
         }
@@ -101,6 +116,15 @@ fn read(source: &str, reader: &Reader, problems: &mut Vec<Problem>) -> CampaignF
             problems.push(problem);
             return file;
         }
+    }
+    if reader.is_project {
+        match reader.regression_tests(&defaults, &file.combinations) {
+            Ok(tests) => file.combinations = [tests, file.combinations].concat(),
+            Err(problem) => problems.push(problem),
+        }
+    }
+    if file.combinations.is_empty() && problems.is_empty() {
+        problems.push(Problem::new(0, "there is nothing to run: add a [[search]] or [[runs]] block with a system"));
     }
     problems.extend(repeated(&file.combinations, source));
     file

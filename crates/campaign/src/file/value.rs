@@ -13,6 +13,11 @@ pub(super) type Value<'i> = Spanned<DeValue<'i>>;
 /// Options that are given together.
 pub(super) type Options = Vec<TestOption>;
 
+/// An entry that the file leaves out. Mistakes that follow from it are reported at this position.
+pub(super) fn implied(name: &'static str, value: DeValue<'static>, at: usize) -> (Key<'static>, Value<'static>) {
+    (Spanned::new(at..at, name.into()), Spanned::new(at..at, value))
+}
+
 /// The values that an option has, one after the other.
 pub(super) fn alternatives(name: &str, value: &Value<'_>) -> Result<Vec<Options>, Problem> {
     let mut all = Vec::new();

@@ -11,7 +11,8 @@ pub fn annotations(summary: &Summary) -> String {
     }
     for finding in summary.findings.iter().filter(|finding| finding.fails()) {
         let title = escape_title(&format!("{}: {}", finding.system, finding.signature));
-        let message = escape(&format!("{}\n{}", finding.description, finding.smallest.command));
+        let message =
+            escape(&format!("{} (finding {})\n{}", finding.description, finding.id, finding.smallest.command));
         lines += &format!("::error title={title}::{message}\n");
     }
     for combination in summary.combinations.iter().filter(|combination| combination.needs_attention()) {

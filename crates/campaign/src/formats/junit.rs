@@ -52,9 +52,11 @@ fn finding_case(finding: &CampaignFinding) -> TestCase {
     };
     let run = &finding.smallest;
     status.set_message(text(&message));
+    let symptoms = finding.list_symptoms().map(|list| format!("\nAlso seen: {list}")).unwrap_or_default();
     status.set_description(text(&format!(
-        "{}\n\nFound in {}. In common: {}\nSmallest run: {}",
+        "{}\n\nFinding {}. Found in {}. In common: {}{symptoms}\nSmallest run: {}",
         run.reason,
+        finding.id,
         finding.frequency(),
         finding.in_common(),
         run.command

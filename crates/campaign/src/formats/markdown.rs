@@ -3,7 +3,7 @@
 use rashomon_report::describe::{clip, counted};
 use rashomon_report::printable;
 
-use crate::{CampaignFinding, CombinationSummary, Outcome, Summary, elapsed};
+use crate::{CampaignFinding, CombinationSummary, Outcome, Stopped, Summary, elapsed};
 
 /// The maximum number of combinations in each list. GitHub shows at most 1 MiB.
 const ROWS: usize = 500;
@@ -43,14 +43,19 @@ pub fn markdown(summary: &Summary) -> String {
 }
 
 fn finding_entry(finding: &CampaignFinding) -> String {
+    let causes = finding.shrunk.as_ref().and_then(|shrunk| shrunk.causes.describe());
+    let causes =
+        causes.map_or_else(|| format!("In common: {}", finding.in_common()), |causes| format!("Needs {causes}"));
+    let symptoms = finding.list_symptoms().map(|list| format!("<br>Also seen: {}", escape(&list))).unwrap_or_default();
     format!(
-        "- {} in {} of {} ({})<br>{}<br>In common: {}<br>{}\n",
+        "- {} {} in {} of {} ({})<br>{}<br>{}{symptoms}<br>{}\n",
+        finding.id,
         code(finding.signature.as_str()),
         finding.frequency(),
         escape(&finding.system),
         escape(&finding.status()),
         escape(&clip(&finding.description, EXPLANATION_CHARS)),
-        escape(&finding.in_common()),
+        escape(&causes),
         code(&finding.smallest.command),
     )
 }
@@ -135,6 +140,41 @@ impl Summary {
     /// The numbers of combinations and runs in a sentence.
     #[must_use]
     pub fn totals(&self) -> String {
+        self.totals_of_project().unwrap_or_else(|| self.totals_by_outcome())
+    }
+
+    /// `2 tests passed, and the search had 1 finding in 40 runs (1m 5s)`. `None` without a `[[search]]` block, and if anything but a
+    /// finding went wrong.
+    fn totals_of_project(&self) -> Option<String> {
+        let (searches, tests): (Vec<_>, Vec<_>) = self.combinations.iter().partition(|it| it.combination.is_timed);
+        let is_cut_short = |it: &CombinationSummary| self.stopped == Some(Stopped::Finding) && it.runs.error == 0;
+        let is_plain = |it: &CombinationSummary| it.outcome == Outcome::Passed || it.has_failing_findings();
+        let are_searches_plain = searches.iter().all(|search| is_plain(search) || is_cut_short(search));
+        if self.is_swarm || searches.is_empty() || !are_searches_plain || !tests.iter().all(|test| is_plain(test)) {
+            return None;
+        }
+        let all_tests = counted(tests.len(), "test");
+        let of_tests = match tests.iter().filter(|test| test.outcome != Outcome::Passed).count() {
+            0 if tests.is_empty() => String::new(),
+            0 if tests.iter().any(|test| test.runs.invalid > 0) => {
+                format!("{all_tests} passed or failed as expected, and ")
+            }
+            0 => format!("{all_tests} passed, and "),
+            failed => format!("{failed} of {all_tests} failed, and "),
+        };
+        let is_from_search =
+            |finding: &CampaignFinding| searches.iter().any(|it| finding.combinations.contains(&it.combination.id));
+        let findings = self.findings.iter().filter(|finding| finding.fails() && is_from_search(finding)).count();
+        let runs = searches.iter().map(|search| search.finished_runs() as usize).sum();
+        let of_search = match (runs, findings) {
+            (0, _) => "was skipped".to_owned(),
+            (_, 0) => format!("had no new finding in {}", counted(runs, "run")),
+            _ => format!("had {} in {}", counted(findings, "finding"), counted(runs, "run")),
+        };
+        Some(format!("{of_tests}the search {of_search} ({})", elapsed(self.seconds)))
+    }
+
+    fn totals_by_outcome(&self) -> String {
         let counts = &self.counts;
         let parts = [
             (counts.passed, "passed"),
@@ -145,7 +185,9 @@ impl Summary {
         ];
         let parts: Vec<String> =
             parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect();
-        let stopped = self.stopped.as_ref().map_or(String::new(), |reason| format!(" ({reason})"));
+        // A search is meant to use up its time.
+        let stopped = self.stopped.filter(|reason| *reason != Stopped::TimeBudget || !self.is_complete());
+        let stopped = stopped.map_or(String::new(), |reason| format!(" ({reason})"));
         let planned = |one: &CombinationSummary| {
             if one.combination.is_timed { one.finished_runs() } else { one.combination.count }
         };

@@ -1,4 +1,4 @@
-//! One entry for each signature.
+//! One entry for each finding.
 
 use maud::{Markup, html};
 use rashomon_report::command;
@@ -73,7 +73,13 @@ impl Page<'_> {
             article.entry.finding {
                 h3 { (finding.signature) }
                 p.explanation { (clip(&sentence(&finding.description), MAX_DESCRIPTION_CHARS)) }
-                p.reason { "Found in " (finding.frequency()) ". In common: " (finding.in_common()) "." }
+                @if let Some(causes) = finding.shrunk.as_ref().and_then(|shrunk| shrunk.causes.describe()) {
+                    p.reason { "It needs " (causes) "." }
+                }
+                p.reason {
+                    "Finding " code { (finding.id) } " was in " (finding.frequency()) ". In common: " (finding.in_common()) "."
+                    @if let Some(symptoms) = finding.list_symptoms() { " Also seen: " (symptoms) "." }
+                }
                 @if self.only().is_none() {
                     ul {
                         @for tested in combinations.iter().take(MAX_COMBINATIONS) { li { (tested.name.title()) } }

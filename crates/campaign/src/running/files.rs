@@ -11,10 +11,13 @@ use rashomon_run::results::{point_latest, write_file, write_json};
 
 use super::folder::{SUMMARY, campaigns_folder};
 use super::{CampaignError, CampaignFolder, FinishedCampaign, ResultOptions};
+use crate::symptoms::join_by_cause;
 use crate::{CampaignPlan, FailureHistory, Records, ShrunkRun, Stopped, Summary, junit, markdown, page};
 
 /// While a campaign runs, it waits this many times as long as the last update of its files took before it updates them again.
 const UPDATE_PAUSE: u32 = 50;
+/// Each explanation reads a history. `rashomon show` explains further findings on request.
+const MAX_EXPLAINED: usize = 20;
 const HISTORY: &str = "history.json";
 
 /// The files of a campaign that is running.
@@ -27,6 +30,7 @@ pub(super) struct Files {
     history_folder: PathBuf,
     history: FailureHistory,
     next_update: Instant,
+    is_test: bool,
 }
 
 impl Files {
@@ -48,8 +52,9 @@ impl Files {
         // The verdict of a swarm only depends on its own runs, as that of a single run does.
         let history_folder = if plan.file.is_some() { campaigns } else { folder.path().to_owned() };
         let options = options.clone();
+        let is_test = plan.is_test();
         Ok((
-            Self { folder, shrunk: Vec::new(), options, history_folder, history, next_update: Instant::now() },
+            Self { folder, shrunk: Vec::new(), options, history_folder, history, next_update: Instant::now(), is_test },
             records,
         ))
     }
@@ -87,7 +92,10 @@ impl Files {
         stopped: Option<Stopped>,
     ) -> FinishedCampaign {
         self.folder.free_reserve();
-        let summary = self.summary(plan, records, stopped);
+        let mut summary = self.summary(plan, records, stopped);
+        for finding in summary.findings.iter_mut().filter(|finding| finding.fails()).take(MAX_EXPLAINED) {
+            finding.explanation = Some(finding.explain(self.folder.canonical()));
+        }
         self.history.add_verdicts(&summary);
         let history_saved = if plan.shard.is_some() { Ok(()) } else { write_json(&self.history_path(), &self.history) };
         // Another campaign with this name may have started in the meantime.
@@ -99,14 +107,7 @@ impl Files {
     fn summary(&mut self, plan: &CampaignPlan, records: &Records, stopped: Option<Stopped>) -> Summary {
         let Some(shard) = plan.shard else {
             self.add_violations(plan, records);
-            let mut summary = Summary::new(plan, records, &self.history, stopped);
-            for finding in summary.findings.iter_mut().filter(|finding| finding.fails()) {
-                let mut shrunk = self.shrunk.iter();
-                let own =
-                    shrunk.find(|(system, signature, _)| *system == finding.system && *signature == finding.signature);
-                finding.shrunk = own.map(|(.., run)| run.clone());
-            }
-            return summary;
+            return self.with_shrunk_runs(Summary::new(plan, records, &self.history, stopped));
         };
         // A shard can't know whether a failure is new, so it leaves the history to the merge. It has its own for its retries.
         let path = self.history_folder.join(format!("history-{}.json", shard.file_name()));
@@ -117,12 +118,23 @@ impl Files {
         history
             .failures
             .extend(own.failures.into_iter().filter(|failure| failure.first_seen.started_at != plan.started_at));
-        Summary::new(plan, records, &history, stopped)
+        self.with_shrunk_runs(Summary::new(plan, records, &history, stopped))
+    }
+
+    fn with_shrunk_runs(&self, mut summary: Summary) -> Summary {
+        for finding in summary.findings.iter_mut().filter(|finding| finding.fails()) {
+            let mut shrunk = self.shrunk.iter();
+            let own =
+                shrunk.find(|(system, signature, _)| *system == finding.system && *signature == finding.signature);
+            finding.shrunk = own.map(|(.., run)| run.clone());
+        }
+        join_by_cause(&mut summary.findings);
+        summary
     }
 
     /// Tries all files even if one fails, and returns the first error.
     fn write_summary(&self, summary: &Summary, records: &Records) -> Result<()> {
-        if summary.is_swarm {
+        if self.is_test {
             self.point_latest(summary);
         }
         let folder = self.folder.path();
@@ -137,7 +149,7 @@ impl Files {
         results.into_iter().collect()
     }
 
-    /// `latest` leads to the first run that fails a swarm, ready for `shrink` and `replay`. Without one, it leads to the summary.
+    /// `latest` leads to the first run that fails a test, ready for `shrink` and `replay`. Without one, it leads to the summary.
     fn point_latest(&self, summary: &Summary) {
         let failed = summary.combinations.iter().find(|combination| combination.has_failing_findings());
         let run = failed.and_then(|combination| combination.first_failure.as_ref()?.folder.as_ref());

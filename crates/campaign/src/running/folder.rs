@@ -36,7 +36,12 @@ pub(crate) struct CampaignFolder {
 
 /// The folder of all campaigns with this name.
 pub(super) fn campaigns_folder(out: &Path, name: &str) -> PathBuf {
-    out.join("campaigns").join(name)
+    all_campaigns_folder(out).join(name)
+}
+
+/// It has one folder for each name.
+pub(crate) fn all_campaigns_folder(out: &Path) -> PathBuf {
+    out.join("campaigns")
 }
 
 /// Whether a process still runs the campaign in this folder.

@@ -23,7 +23,7 @@ const GAP: SignedDuration = SignedDuration::from_hours(12);
 pub fn merge(locations: &[String], options: &ResultOptions) -> Result<FinishedCampaign, CampaignError> {
     let CampaignParts { plan, parts, others } = find(locations).map_err(CampaignError::Input)?;
     let mut whole = CampaignPlan { shard: None, ..plan.clone() };
-    whole.known.0.extend_from_slice(&options.known.0);
+    whole.known.blocks.extend_from_slice(&options.known.blocks);
     let (mut files, mut records) = Files::open(&whole, None, options)?;
     let mut merged = Vec::new();
     for part in &parts {

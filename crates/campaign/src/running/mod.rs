@@ -5,6 +5,7 @@ pub(crate) mod folder;
 mod merge;
 mod shrinking;
 mod source;
+mod stages;
 mod start;
 mod strategy;
 mod uploads;
@@ -14,7 +15,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use rashomon_plan::{Environment, TestOptions};
+use rashomon_plan::Environment;
 use rashomon_run::process::ChildRuns;
 use rashomon_run::{Backend, Capabilities, ChildProcess, backend};
 use rashomon_search::{KnownFindings, Limits, run_series};
@@ -25,7 +26,8 @@ use files::Files;
 use folder::CampaignFolder;
 pub use merge::merge;
 use source::Content;
-pub use source::{Source, SwarmSource};
+pub use source::{FileSource, Source, SwarmSource};
+use stages::stages;
 pub use start::random_seed;
 use strategy::CampaignStrategy;
 use uploads::Uploads;
@@ -48,7 +50,7 @@ pub struct CampaignOptions {
     pub tested_version: Option<String>,
     /// The number of runs at the same time. By default all cores for simulated runs, and one real run at a time.
     pub threads: Option<usize>,
-    /// The time for shrinking new findings, after the last run. By default a fifth of the time of the campaign, if that is 20 s or more.
+    /// The time for shrinking findings, after the last run. By default a fifth of the time of the campaign, but at least about a CPU minute.
     pub shrink_time: Option<Duration>,
 }
 
@@ -153,15 +155,17 @@ impl Campaign {
         let before = Duration::try_from_secs_f64(records.elapsed_seconds()).unwrap_or_default();
         let deadline =
             self.content.time_budget.and_then(|budget| Instant::now().checked_add(budget.saturating_sub(before)));
-        let limits = Limits { threads: self.options.threads, deadline };
+        let stages = stages(plan, &self.content, records);
         let uploads = self.store.as_ref().map(|store| Uploads::start(store, files.folder.canonical(), &self.children));
         let mut strategy = CampaignStrategy::new(self, plan, files, records, uploads, observer);
-        // Simulated runs come first, on all cores. Real ones need the machine for themselves.
-        for is_simulated in [true, false] {
-            let is_due = |options: &TestOptions| Capabilities::of(options.environment).repeats_exactly == is_simulated;
-            if let Some(environment) = strategy.select(is_due) {
-                run_series(&*self.backend(environment), &mut strategy, &limits);
-            }
+        for stage in stages {
+            let end_of_stage = stage.time.and_then(|time| Instant::now().checked_add(time));
+            let deadline = deadline.into_iter().chain(end_of_stage).min();
+            // Real runs of a test would disturb each other. --threads is meant for its simulated ones.
+            let takes_turns = plan.is_test() && !Capabilities::of(stage.environment).repeats_exactly;
+            let threads = self.options.threads.filter(|_| !takes_turns);
+            strategy.select(stage.combinations);
+            run_series(&*self.backend(stage.environment), &mut strategy, &Limits { threads, deadline });
         }
         strategy.finish()
     }

@@ -5,9 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use rashomon_plan::{Environment, TestOptions};
 use rashomon_run::Systems;
+use rashomon_run::project::is_project_file;
 use rashomon_search::{KnownFindings, random_plan};
 
 use crate::{CampaignFile, Combination, FileError, OptionValue, TestOption, check};
@@ -15,14 +16,21 @@ use crate::{CampaignFile, Combination, FileError, OptionValue, TestOption, check
 /// What a campaign runs.
 pub enum Source<'a> {
     /// The matrix in a TOML file.
-    File {
-        /// Paths in the file are relative to its folder.
-        path: &'a Path,
-        /// The systems that it can name.
-        systems: &'a dyn Systems,
-    },
+    File(FileSource<'a>),
     /// One combination.
     Swarm(&'a SwarmSource),
+}
+
+/// A campaign file, and what the command line adds to it.
+pub struct FileSource<'a> {
+    /// Paths in the file are relative to its folder.
+    pub path: &'a Path,
+    /// The systems that it can name.
+    pub systems: &'a dyn Systems,
+    /// Replaces `for` in the file.
+    pub search_time: Option<Duration>,
+    /// Whether to continue after a finding that is not known.
+    pub keep_going: bool,
 }
 
 /// The runs of `rashomon test --count` or `--for`. They end at the first of the two limits.
@@ -44,6 +52,9 @@ pub(super) struct Content {
     pub(super) options: HashMap<String, TestOptions>,
     pub(super) known: KnownFindings,
     pub(super) time_budget: Option<Duration>,
+    /// For all combinations that are limited by time together.
+    pub(super) search_time: Duration,
+    /// With a timeout, each run is a child process that builds its system itself.
     pub(super) run_timeout: Option<Duration>,
     pub(super) keep_going: bool,
 }
@@ -52,34 +63,40 @@ impl Source<'_> {
     /// The name of the folder of all its campaigns.
     pub(super) fn name(&self) -> String {
         match self {
-            Self::File { path, .. } => path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
+            Self::File(file) => file.path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
             Self::Swarm(swarm) => swarm.combination().id,
         }
     }
 
     pub(super) fn file(&self) -> Option<PathBuf> {
         match self {
-            Self::File { path, .. } => Some(path.canonicalize().unwrap_or_else(|_| path.into())),
+            Self::File(file) => Some(file.path.canonicalize().unwrap_or_else(|_| file.path.into())),
             Self::Swarm(_) => None,
         }
+    }
+
+    /// See [`CampaignPlan::is_test`](crate::CampaignPlan::is_test).
+    pub(super) fn is_test(&self) -> bool {
+        self.file().is_none_or(|path| is_project_file(&path))
     }
 
     /// Starts no programs. Combinations without a seed get this one.
     pub(super) fn read(&self, seed: u64) -> Result<Content> {
         let mut content = match self {
-            Self::File { path, systems } => read_file(path, *systems, seed)?,
+            Self::File(file) => file.read(seed)?,
             Self::Swarm(swarm) => swarm.read(seed)?,
         };
         for combination in &mut content.combinations {
             let options = &content.options[&combination.id];
             combination.requested_faults = options.required_faults();
+            combination.skips_seeds = skips_seeds(combination, options);
             let Some(test) = &options.regression_test else { continue };
             combination.reproduced = Some(test.measured_rate());
             // Its file says more than the name of its system.
             combination.system_name = None;
             combination.is_regression_test = true;
             combination.min_count = test.runs();
-            if let Self::File { .. } = self {
+            if let Self::File(_) = self {
                 combination.count = combination.count.max(test.runs());
                 // Only the test's own seed repeats the run in which its failure was found.
                 combination.first_seed = test.original_seed.unwrap_or(combination.first_seed);
@@ -89,21 +106,36 @@ impl Source<'_> {
     }
 }
 
-fn read_file(path: &Path, systems: &dyn Systems, seed: u64) -> Result<Content> {
-    let name = path.display().to_string();
-    let folder = path.parent().unwrap_or(Path::new(""));
-    let text = fs::read_to_string(path).with_context(|| format!("reading the campaign {name}"))?;
-    let CampaignFile { time_budget, run_timeout, known, mut combinations } = CampaignFile::parse(&text, &name, seed)?;
-    let problems = check(&mut combinations, folder, systems);
-    if !problems.is_empty() {
-        return Err(FileError::new(&name, &text, problems).into());
+/// `--count` and regression tests promise particular seeds. Only in virtual time do the costs of the scenarios differ much.
+fn skips_seeds(combination: &Combination, options: &TestOptions) -> bool {
+    let is_limited_by_time = combination.is_timed && combination.count == Combination::MAX_COUNT;
+    is_limited_by_time && options.regression_test.is_none() && options.environment == Environment::VirtualTime
+}
+
+impl FileSource<'_> {
+    fn read(&self, seed: u64) -> Result<Content> {
+        let Self { path, systems, keep_going, .. } = *self;
+        let name = path.display().to_string();
+        let folder = path.parent().unwrap_or(Path::new(""));
+        let text = fs::read_to_string(path).with_context(|| format!("reading the campaign {name}"))?;
+        let CampaignFile { time_budget, search_time, run_timeout, known, mut combinations } =
+            CampaignFile::parse(&text, &name, seed)?;
+        let has_search = combinations.iter().any(|combination| combination.is_timed);
+        ensure!(has_search || self.search_time.is_none(), "--for needs a search: add a [[search]] block to {name}");
+        let problems = check(&mut combinations, folder, systems);
+        if !problems.is_empty() {
+            return Err(FileError::new(&name, &text, problems).into());
+        }
+        let mut options = HashMap::new();
+        for combination in &combinations {
+            let of_combination = combination.test_options(folder, systems).map_err(|reason| anyhow!(reason))?;
+            options.insert(combination.id.clone(), of_combination);
+        }
+        let is_in_budget = self.search_time.zip(time_budget).is_none_or(|(time, budget)| time <= budget);
+        ensure!(is_in_budget, "--for is longer than the time-budget in {name}: raise that, or remove it");
+        let search_time = self.search_time.unwrap_or(search_time);
+        Ok(Content { combinations, options, known, time_budget, search_time, run_timeout, keep_going })
     }
-    let mut options = HashMap::new();
-    for combination in &combinations {
-        let of_combination = combination.test_options(folder, systems).map_err(|reason| anyhow!(reason))?;
-        options.insert(combination.id.clone(), of_combination);
-    }
-    Ok(Content { combinations, options, known, time_budget, run_timeout: Some(run_timeout), keep_going: true })
 }
 
 impl SwarmSource {
@@ -114,18 +146,11 @@ impl SwarmSource {
             options: HashMap::from([(combination.id.clone(), self.options.clone())]),
             combinations: vec![combination],
             known: KnownFindings::default(),
-            time_budget: self.duration,
+            time_budget: None,
+            search_time: self.duration.unwrap_or_default(),
             run_timeout: None,
             keep_going: self.keep_going,
         })
-    }
-
-    /// `--count` and regression tests promise particular seeds. Only in virtual time do the costs of the scenarios differ much.
-    fn skips_seeds(&self) -> bool {
-        let is_limited_by_time = self.duration.is_some() && self.count.is_none();
-        is_limited_by_time
-            && self.options.regression_test.is_none()
-            && self.options.environment == Environment::VirtualTime
     }
 
     fn combination(&self) -> Combination {
@@ -142,11 +167,11 @@ impl SwarmSource {
         Combination {
             // The id names folders, and options on the command line may contain secrets.
             id: format!("{}-{:08x}", system.name(), crc32fast::hash(combination.name.as_bytes())),
+            plain_system_name: system.name().into(),
             system_name: Some(system.name_with_version()),
             workload: self.options.workload.map(|workload| workload.to_string()),
             count: self.count.unwrap_or(u64::MAX).min(Combination::MAX_COUNT),
             is_timed: self.duration.is_some(),
-            skips_seeds: self.skips_seeds(),
             ..combination
         }
     }

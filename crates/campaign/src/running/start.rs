@@ -16,7 +16,7 @@ use super::version::set_versions;
 use super::{Campaign, CampaignError, CampaignOptions, Content, Source};
 use crate::records::UNOBSERVED_FILES;
 use crate::store::Store;
-use crate::{CampaignPlan, group_seed};
+use crate::{CampaignPlan, Combination, group_seed};
 
 /// A swarm looks at this many plans before it starts. They have all kinds of faults that later ones have.
 const PREVIEWED_PLANS: u64 = 50;
@@ -58,16 +58,16 @@ impl Campaign {
         for combination in &content.combinations {
             if let Some(options) = content.options.get_mut(&combination.id) {
                 exclude_unavailable_faults(options);
-                if let Source::Swarm(swarm) = source {
-                    prepare(options, swarm.count, seed).map_err(Internal)?;
+                if content.run_timeout.is_none() {
+                    prepare(options, combination).map_err(Internal)?;
                 }
             }
         }
-        // Signals are only caught after the build of a swarm, so that they end a build that hangs.
+        // Signals are only caught after that build, so that they end a build that hangs.
         let children = children.map_or_else(ChildRuns::new, Ok).map_err(Internal)?;
         set_versions(&mut content, options.tested_version.as_deref(), &children).map_err(Internal)?;
         let mut plan = new_plan(source, &options, &content, seed);
-        if let Source::Swarm(_) = source {
+        if source.is_test() {
             // After a change, none of its runs would count, but their time would.
             last = last.filter(|(folder, last)| plan.difference(last).is_none() && !has_other_files(folder, &plan));
         }
@@ -120,7 +120,7 @@ fn difference_to_store(plan: &CampaignPlan, shared: &CampaignPlan, store: &Store
 
 fn new_plan(source: &Source<'_>, options: &CampaignOptions, content: &Content, seed: u64) -> CampaignPlan {
     let mut known = content.known.clone();
-    known.0.extend_from_slice(&options.results.known.0);
+    known.blocks.extend_from_slice(&options.results.known.blocks);
     CampaignPlan {
         schema_version: CampaignPlan::SCHEMA_VERSION,
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
@@ -144,8 +144,8 @@ fn interrupted(source: &Source<'_>, options: &CampaignOptions) -> Option<(PathBu
     let is_other_group =
         options.shard.is_some() && options.seed.or_else(seed_of_group).is_some_and(|seed| seed != plan.seed);
     // The same test may run in two terminals.
-    let is_other_swarm = matches!(source, Source::Swarm(_)) && is_running(&folder);
-    (!is_other_group && !is_other_swarm).then_some((folder, plan))
+    let is_other_test = source.is_test() && is_running(&folder);
+    (!is_other_group && !is_other_test).then_some((folder, plan))
 }
 
 fn choose_seed(options: &CampaignOptions, earlier: Option<&CampaignPlan>) -> Result<u64> {
@@ -161,8 +161,8 @@ fn choose_seed(options: &CampaignOptions, earlier: Option<&CampaignPlan>) -> Res
 /// If the build fails or this process is killed, the summary of the last campaign must not look like that of this one.
 fn forget_latest(source: &Source<'_>, options: &CampaignOptions) {
     let out = &options.results.out;
-    let of_swarm = matches!(source, Source::Swarm(_)).then(|| out.join("latest"));
-    for link in of_swarm.into_iter().chain([campaigns_folder(out, &source.name()).join("latest")]) {
+    let of_test = source.is_test().then(|| out.join("latest"));
+    for link in of_test.into_iter().chain([campaigns_folder(out, &source.name()).join("latest")]) {
         if link.is_symlink() && !is_running(&link) {
             // The exit code shows a failure in any case.
             let _ = std::fs::remove_file(link);
@@ -174,10 +174,11 @@ fn seed_of_group() -> Option<u64> {
     group_seed(|name| env::var(name).ok())
 }
 
-/// Builds the system, and reports what this machine lacks before anything runs. In a campaign with a file, each run does that itself,
+/// Builds the system, and reports what this machine lacks before anything runs. In a campaign with a `run-timeout`, each run does that itself,
 /// so that one broken system does not stop the others.
-fn prepare(options: &TestOptions, count: Option<u64>, first_seed: u64) -> Result<()> {
-    let seeds = (0..count.unwrap_or(u64::MAX).min(PREVIEWED_PLANS)).map(|number| first_seed.wrapping_add(number));
+fn prepare(options: &TestOptions, combination: &Combination) -> Result<()> {
+    let Combination { first_seed, count, .. } = *combination;
+    let seeds = (0..count.min(PREVIEWED_PLANS)).map(|number| first_seed.wrapping_add(number));
     let mut plans = seeds.filter_map(|seed| random_plan(options, seed).ok());
     // Disks that can lose data need the most from the machine.
     let plan = match plans.find(|plan| plan.needs_fuse()) {

@@ -6,12 +6,12 @@ use std::time::Instant;
 
 use anyhow::Result;
 use rashomon_binary::Coverage;
-use rashomon_plan::{Environment, Plan, TestOptions};
+use rashomon_plan::Plan;
 use rashomon_run::{FileContent, LoadedFiles, RunRequest};
 use rashomon_search::{EndedRun, RunRecord, Strategy, Swarm, SwarmEnd};
 
 use super::{Campaign, Files, Observer, Uploads};
-use crate::{CampaignPlan, CampaignRun, Records, RunStatus, Stopped};
+use crate::{CampaignPlan, CampaignRun, Expectation, Records, RunStatus, Stopped};
 
 pub(super) struct CampaignStrategy<'a> {
     campaign: &'a Campaign,
@@ -34,6 +34,8 @@ pub(super) struct CampaignStrategy<'a> {
     /// The first error in saving a record.
     saved: Result<()>,
     is_summary_outdated: bool,
+    /// Whether a combination has ended at a finding. That ends all searches, but not the other regression tests.
+    has_finding: bool,
 }
 
 impl<'a> CampaignStrategy<'a> {
@@ -50,9 +52,10 @@ impl<'a> CampaignStrategy<'a> {
             let finished: HashSet<u64> = records.of(combination).map(|run| run.seed).collect();
             let seeds = combination.remaining_seeds(finished);
             let mut swarm = Swarm::new(campaign.content.options[&combination.id].clone(), seeds);
-            swarm.keep_going = campaign.content.keep_going;
+            let allows_violations = combination.expect != Expectation::Valid;
+            swarm.keep_going = campaign.content.keep_going || allows_violations || combination.has_option("keep-going");
             swarm.skips_seeds = combination.skips_seeds;
-            swarm.known = plan.known.for_test(combination.regression_test());
+            swarm.known = plan.known_in(combination);
             swarm.folder = Some(files.folder.canonical().join(combination.folder()));
             for run in records.of(combination) {
                 swarm.add(run.record.clone());
@@ -67,6 +70,7 @@ impl<'a> CampaignStrategy<'a> {
             records,
             uploads,
             observer,
+            has_finding: swarms.iter().any(|swarm| swarm.end() == Some(SwarmEnd::Finding)),
             swarms,
             turns: VecDeque::new(),
             in_progress: HashMap::new(),
@@ -77,12 +81,10 @@ impl<'a> CampaignStrategy<'a> {
         }
     }
 
-    /// Chooses the combinations of the next series. Returns the environment of the first one, if there is one.
-    pub(super) fn select(&mut self, is_due: impl Fn(&TestOptions) -> bool) -> Option<Environment> {
-        let options = |index: usize| &self.campaign.content.options[&self.plan.combinations[index].id];
-        self.turns = (0..self.swarms.len()).filter(|index| is_due(options(*index))).collect();
+    /// Chooses the combinations of the next series, by their indexes.
+    pub(super) fn select(&mut self, combinations: Vec<usize>) {
+        self.turns = combinations.into();
         self.next_number = 0;
-        Some(options(*self.turns.front()?).environment)
     }
 
     /// Waits for the uploads, and returns why some runs are missing.
@@ -94,7 +96,7 @@ impl<'a> CampaignStrategy<'a> {
         let ends = Vec::from_iter(unfinished.map(|(swarm, _)| swarm.end()));
         Ok(match ends.first() {
             None => None,
-            Some(Some(SwarmEnd::Finding)) => Some(Stopped::Finding),
+            _ if self.has_finding => Some(Stopped::Finding),
             _ if self.campaign.children.is_stopped() => Some(Stopped::Interrupted),
             _ if ends.contains(&None) => Some(Stopped::TimeBudget),
             Some(_) => Some(Stopped::Errors),
@@ -103,8 +105,9 @@ impl<'a> CampaignStrategy<'a> {
 
     /// A combination must not pass with some runs of one version and some of another. A violation counts in any case.
     fn reject_other_version(&self, index: usize, plan: &Plan, loaded: &LoadedFiles, record: &mut RunRecord) {
-        // With a file, each run builds the system again, and builds need not be reproducible.
-        let is_rebuilt = || self.plan.file.is_some() && !plan.system.saved()["description"]["build"].is_null();
+        // With a timeout, each run builds the system again, and builds need not be reproducible.
+        let is_rebuilt =
+            || self.campaign.content.run_timeout.is_some() && !plan.system.saved()["description"]["build"].is_null();
         // Files that come and go may be temporary files of other processes.
         let mut earlier = self.records.loaded(&self.plan.combinations[index]).without_unused_lookups(loaded);
         earlier.files.retain(|_, content| *content != FileContent::Missing);
@@ -151,6 +154,9 @@ impl Strategy for CampaignStrategy<'_> {
     fn next(&mut self) -> Option<(Plan, RunRequest)> {
         loop {
             let index = self.turns.pop_front()?;
+            if self.has_finding && self.plan.combinations[index].is_timed {
+                continue;
+            }
             let Some(next) = self.swarms[index].next_seed() else { continue };
             self.turns.push_back(index);
             match next {
@@ -174,6 +180,7 @@ impl Strategy for CampaignStrategy<'_> {
             let loaded = compared.map(|checked| checked.loaded.clone()).unwrap_or_default();
             self.reject_other_version(index, &run.plan, &loaded, &mut record);
             let record = self.swarms[index].add(record);
+            self.has_finding |= self.swarms[index].end() == Some(SwarmEnd::Finding);
             let coverage = run.outcome.checked().map(|checked| checked.coverage.clone()).unwrap_or_default();
             self.save(index, record, loaded, coverage);
             if let Some(folder) = run.outcome.checked().and_then(|checked| checked.folder.as_ref())

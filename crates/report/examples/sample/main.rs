@@ -34,7 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         std::fs::write(&page, render(&input))?;
         std::fs::write(folder.join("verdict.json"), serde_json::to_vec_pretty(&sample.verdict)?)?;
         let page = page.display().to_string();
-        let options = TerminalOptions { color: false, columns: 90, paths: &[("report", &page)] };
+        let options = TerminalOptions { color: false, columns: 90, is_verbose: true, paths: &[("report", &page)] };
         println!("{}", terminal_summary(&sample.verdict, &[], &options));
     }
     Ok(())

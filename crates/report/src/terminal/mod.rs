@@ -25,6 +25,8 @@ pub struct TerminalOptions<'a> {
     pub color: bool,
     /// The width of the terminal in columns. Lines have between 60 and 100.
     pub columns: usize,
+    /// Whether to add versions, latencies, hashes and the statistics of the checkers.
+    pub is_verbose: bool,
     /// Labels and paths of files, listed at the end: `("report", "results/.../report.html")`.
     pub paths: &'a [(&'a str, &'a str)],
 }
@@ -45,21 +47,32 @@ pub fn terminal_summary(file: &VerdictFile, rounds: &[PlayedRound], options: &Te
     }
     summary.log_lines(&file.log_lines);
     summary.line("");
-    for (label, text) in [("version", &file.system_version), ("client", &file.client_library)] {
-        text.iter().for_each(|text| summary.labelled(label, &clip(&printable(text), 100)));
+    if options.is_verbose {
+        summary.versions(file);
     }
-    for (name, digest) in &file.images {
-        summary.labelled("image", &printable(&format!("{name} {digest}")));
+    summary.activity(file, options.is_verbose);
+    if options.is_verbose {
+        summary.performance(&file.statistics, !rounds.is_empty());
+        file.checkers.iter().for_each(|checker| summary.labelled("checker", &checker_text(checker)));
     }
-    summary.figures(&file.statistics, !rounds.is_empty());
-    for checker in &file.checkers {
-        summary.labelled("checker", &checker_text(checker));
+    summary.exits(&file.exits_and_restarts);
+    // A restart may be the only reason why a run has passed.
+    if options.is_verbose || file.verdict != Verdict::Invalid {
+        summary.restarts(&file.exits_and_restarts);
     }
-    summary.exits_and_restarts(&file.exits_and_restarts);
-    summary.goals_and_trust(file);
+    // A violation counts, however little the run has done.
+    if options.is_verbose || file.verdict == Verdict::Unknown {
+        summary.goals(file);
+    }
+    summary.trust_problems(file);
     summary.not_tested(file);
+    // The result of a comparison is always shown, because it says whether the run can be repeated.
     if let Some(replay) = &file.replay {
-        summary.labelled("hash", &clip(&printable(&replay.to_string()), 1000));
+        if options.is_verbose || (replay.other_hash.is_some() && !replay.is_exact()) {
+            summary.labelled("hash", &clip(&printable(&replay.to_string()), 1000));
+        } else if replay.is_exact() {
+            summary.labelled("repeated", "exactly reproducible: a second run had the same hash");
+        }
     }
     summary.line("");
     for failure in &file.failures {
@@ -133,10 +146,14 @@ impl Summary {
             Verdict::Invalid => Style::Red,
             Verdict::Unknown => Style::Yellow,
         };
-        let word = self.styled(style, &file.verdict.as_str().to_uppercase());
-        let indent = file.verdict.as_str().len() + 2;
-        let summary = wrap(&clip(&printable(&self.roles.add_to(&file.summary)), 300), self.columns - indent);
-        self.line(&format!("{word}  {}", summary.join(&format!("\n{}", " ".repeat(indent)))));
+        let summary = printable(&self.roles.add_to(&file.summary));
+        self.banner(style, &file.verdict.as_str().to_uppercase(), &clip(&summary, 300));
+    }
+
+    fn banner(&mut self, style: Style, word: &str, text: &str) {
+        let indent = word.len() + 2;
+        let lines = wrap(text, self.columns - indent);
+        self.line(&format!("{}  {}", self.styled(style, word), lines.join(&format!("\n{}", " ".repeat(indent)))));
         self.line("");
     }
 
@@ -260,7 +277,17 @@ impl Summary {
         }
     }
 
-    fn figures(&mut self, statistics: &Statistics, has_rounds: bool) {
+    fn versions(&mut self, file: &VerdictFile) {
+        for (label, text) in [("version", &file.system_version), ("client", &file.client_library)] {
+            text.iter().for_each(|text| self.labelled(label, &clip(&printable(text), 100)));
+        }
+        for (name, digest) in &file.images {
+            self.labelled("image", &printable(&format!("{name} {digest}")));
+        }
+    }
+
+    fn activity(&mut self, file: &VerdictFile, is_verbose: bool) {
+        let statistics = &file.statistics;
         let counts = statistics.operations;
         let text = format!(
             "{}: {} ok, {} failed, {} unknown",
@@ -270,12 +297,20 @@ impl Summary {
             count(counts.info)
         );
         self.labelled("operations", &text);
-        for (position, error) in statistics.errors.iter().take(3).enumerate() {
+        // Errors are normal during faults, but they often explain why a run shows too little.
+        let max_errors = if is_verbose || file.verdict == Verdict::Unknown { 3 } else { 0 };
+        for (position, error) in statistics.errors.iter().take(max_errors).enumerate() {
             let label = if position == 0 { "errors" } else { "" };
             let text = printable(error.error.trim_end());
             let text = format!("{} x {}{}", count(error.count), ellipsis(&text, 120), error.similar());
             self.labelled(label, &text);
         }
+        if !statistics.faults.is_empty() {
+            self.labelled("faults", &faults_text(statistics));
+        }
+    }
+
+    fn performance(&mut self, statistics: &Statistics, has_rounds: bool) {
         if statistics.duration_ns > 0 {
             let from = statistics.started_ns;
             let length = statistics.duration_ns;
@@ -287,13 +322,10 @@ impl Summary {
         if let Some(quantiles) = &statistics.latency.ok {
             self.labelled("latency", &latency_text(quantiles));
         }
-        if !statistics.faults.is_empty() {
-            self.labelled("faults", &faults_text(statistics));
-        }
         if statistics.leader_changes > 0 {
             self.labelled("leader", &counted(statistics.leader_changes as usize, "change"));
         }
-        if let Some(window) = statistics.longest_without_ok.filter(|_| counts.ok > 0) {
+        if let Some(window) = statistics.longest_without_ok.filter(|_| statistics.operations.ok > 0) {
             let length = between(window.from_ns, window.to_ns);
             let mut text = format!("{length} of waiting without a successful operation, from {}", window.from_ns);
             // After a failover, the gap ends before its fault does.
@@ -313,11 +345,9 @@ impl Summary {
         }
     }
 
-    fn exits_and_restarts(&mut self, events: &[NodeEvent]) {
+    fn exits(&mut self, events: &[NodeEvent]) {
         const MAX_EXITS: usize = 20;
-        let is_exit =
-            |event: &&NodeEvent| matches!(event.kind, NodeEventKind::ExcusedExit | NodeEventKind::UnclearExit);
-        let (exits, mut restarts): (Vec<_>, Vec<_>) = events.iter().partition(is_exit);
+        let exits = Vec::from_iter(events.iter().filter(|event| is_exit(event)));
         for (position, exit) in exits.iter().take(MAX_EXITS).enumerate() {
             self.labelled(
                 if position == 0 { "exits" } else { "" },
@@ -327,6 +357,10 @@ impl Summary {
         if exits.len() > MAX_EXITS {
             self.labelled("", &format!("{} more in the report", exits.len() - MAX_EXITS));
         }
+    }
+
+    fn restarts(&mut self, events: &[NodeEvent]) {
+        let mut restarts = Vec::from_iter(events.iter().filter(|event| !is_exit(event)));
         // Most runs restart all nodes for the same reason, which needs only one line.
         restarts.sort_by_key(|&event| (&event.description, &event.node));
         for (position, alike) in restarts.chunk_by(|one, other| one.description == other.description).enumerate() {
@@ -346,21 +380,31 @@ impl Summary {
         }
     }
 
-    fn goals_and_trust(&mut self, file: &VerdictFile) {
+    fn goals(&mut self, file: &VerdictFile) {
         let required = file.goals.iter().filter(|goal| goal.is_required()).count();
         let missed = Vec::from_iter(file.goals.iter().filter(|goal| goal.prevents_pass()));
         if required > 0 {
             self.labelled("goals", &format!("{} of {required} met", required - missed.len()));
         }
-        let one_line = |text: String| clip(&printable(&text.replace('\n', " ")), 300).into_owned();
         for goal in missed {
             let word = self.styled(Style::Yellow, "missed");
-            self.line(&format!("              {word}: {}", one_line(goal.shortfall())));
-        }
-        for (position, problem) in file.trust_problems.iter().enumerate() {
-            self.labelled(if position == 0 { "untrusted" } else { "" }, &one_line(problem.to_string()));
+            self.line(&format!("              {word}: {}", one_line(&goal.shortfall())));
         }
     }
+
+    fn trust_problems(&mut self, file: &VerdictFile) {
+        for (position, problem) in file.trust_problems.iter().enumerate() {
+            self.labelled(if position == 0 { "untrusted" } else { "" }, &one_line(&problem.to_string()));
+        }
+    }
+}
+
+fn is_exit(event: &NodeEvent) -> bool {
+    matches!(event.kind, NodeEventKind::ExcusedExit | NodeEventKind::UnclearExit)
+}
+
+fn one_line(text: &str) -> String {
+    clip(&printable(&text.replace('\n', " ")), 300).into_owned()
 }
 
 fn anomaly_title(anomaly: &Anomaly) -> String {
@@ -405,6 +449,7 @@ fn checker_text(checker: &CheckerReport) -> String {
     printable(&text)
 }
 
+pub(crate) mod finding;
 mod rounds;
 #[cfg(test)]
 mod tests;

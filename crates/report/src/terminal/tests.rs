@@ -4,7 +4,7 @@ use rashomon_verdict::testing::{remark, stale_read};
 use super::*;
 
 const PLAIN: TerminalOptions<'_> =
-    TerminalOptions { color: false, columns: 80, paths: &[("report", "results/latest/report.html")] };
+    TerminalOptions { color: false, columns: 80, is_verbose: true, paths: &[("report", "results/latest/report.html")] };
 
 #[test]
 fn an_invalid_run_lists_the_operations_that_prove_it() {
@@ -20,6 +20,14 @@ fn an_invalid_run_lists_the_operations_that_prove_it() {
     assert!(text.contains("  server logs at that time\n  0.036 s   n2    lost the leader\n"), "{text}");
     assert!(text.contains("  signature   linearizability: stale read\n"), "{text}");
     assert!(text.contains("  report      results/latest/report.html"), "{text}");
+}
+
+#[test]
+fn statistics_are_only_printed_on_request() {
+    let (file, _) = stale_read();
+    let text = terminal_summary(&file, &[], &TerminalOptions { is_verbose: false, ..PLAIN });
+    assert!(text.contains("2 operations that prove it") && text.contains("  operations  3: 3 ok"), "{text}");
+    assert!(["latency", "checker", "rate"].iter().all(|label| !text.contains(&format!("\n  {label} "))), "{text}");
 }
 
 #[test]

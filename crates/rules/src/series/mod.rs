@@ -2,6 +2,7 @@
 
 mod fault_sites;
 mod finding;
+mod finding_id;
 mod goals;
 mod known;
 mod occurrences;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 pub use fault_sites::FaultSites;
 pub use finding::{FaultSets, Finding, Rank};
+pub use finding_id::{FindingId, InvalidFindingId};
 use goals::GoalTotals;
 pub use known::{KnownFinding, KnownFindings};
 pub use occurrences::Occurrences;
@@ -43,6 +45,8 @@ pub struct SeriesSummary {
     pub faults: BTreeMap<String, FaultCounts>,
     /// The runs whose observation was broken, by the kind of problem.
     pub trust_problems: BTreeMap<Untrusted, Occurrences>,
+    /// The runs that have only missed a goal, with the reason.
+    pub thin_runs: Occurrences,
     /// The real time of all runs together.
     pub seconds: f64,
     /// The runs that had a scenario, by its name.
@@ -116,7 +120,10 @@ impl SeriesSummary {
         match run.outcome {
             RunStatus::Valid => self.runs.valid += 1,
             RunStatus::Invalid => self.add_invalid(run),
-            RunStatus::Unknown if run.is_thin() => self.runs.thin += 1,
+            RunStatus::Unknown if run.is_thin() => {
+                self.runs.thin += 1;
+                self.thin_runs.add(run.seed, &run.reason);
+            }
             RunStatus::Unknown => {
                 self.runs.unknown += 1;
                 self.unknown.add(run.seed, &run.reason);

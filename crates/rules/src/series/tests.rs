@@ -21,7 +21,7 @@ fn with_faults(mut run: RunRecord, kind: &str, confirmed: u64, injected: u64) ->
 
 fn sum<'a>(runs: impl IntoIterator<Item = &'a RunRecord>) -> SeriesSummary {
     let mut summary = SeriesSummary::default();
-    summary.set_known(&KnownFindings(vec![KnownFinding {
+    summary.set_known(&KnownFindings::new(vec![KnownFinding {
         signature: "crash: known*".into(),
         link: "7".into(),
         ..KnownFinding::default()

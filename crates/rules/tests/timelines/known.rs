@@ -8,7 +8,7 @@ use super::{add_crash, record, verdict};
 fn has_new_finding(run: &FinishedRun, signature: &str, faults: &[&str]) -> bool {
     let faults = faults.iter().map(ToString::to_string).collect();
     let known = KnownFinding { signature: signature.into(), faults, ..KnownFinding::default() };
-    KnownFindings(vec![known]).fails(&RunRecord::of_verdict(1, &verdict(run)))
+    KnownFindings::new(vec![known]).fails(&RunRecord::of_verdict(1, &verdict(run)))
 }
 
 #[test]

@@ -18,7 +18,7 @@ use rashomon_core::{NodeId, Time};
 use rashomon_crash::Severity;
 use rashomon_events::{Action, Event, Events, FileCall, FileChange};
 use rashomon_history::{Recorder, shortened};
-use rashomon_report::{Anomaly, KnownKind, LogLine, OperationRecord};
+use rashomon_report::{Anomaly, KnownKind, LogLine, OperationRecord, is_alarming};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde::{Deserialize, Serialize};
 use tokio::net::unix::pipe::Receiver;
@@ -222,6 +222,7 @@ struct Line {
 /// A line near a violation.
 struct CloseLine {
     is_ordinary: bool,
+    is_alarming: bool,
     distance_ns: u64,
     line: LogLine,
 }
@@ -330,8 +331,13 @@ impl Log {
                 let kind = log_line_kind(text.as_bytes());
                 let is_ordinary = ordinary.contains(&kind) || banners.contains(&kind);
                 let line = LogLine { node: self.node.clone(), time_ns: time, text: shortened(text, CHARS_MAX) };
-                closest.push(CloseLine { is_ordinary, distance_ns: distance(time), line });
-                closest.sort_by_key(|close| (close.is_ordinary, close.distance_ns));
+                closest.push(CloseLine {
+                    is_ordinary,
+                    is_alarming: is_alarming(&line.text),
+                    distance_ns: distance(time),
+                    line,
+                });
+                closest.sort_by_key(|close| (close.is_ordinary, !close.is_alarming, close.distance_ns));
                 closest.truncate(LINES_OF_NODE_MAX);
             },
         );

@@ -11,8 +11,8 @@ use serde_json::{Map, Value};
 
 use super::{CALL_LISTS, MAX_SEED, PlanFields, RegressionFile, checks, checksum, exclusions, roles};
 use crate::moved_project::description_file;
+use crate::project;
 
-const DEFAULT_FOLDER: &str = "regressions";
 const MAX_NAME_WORDS: usize = 8;
 /// The fields of a plan that follow from the others, or that only hold for one run or one build.
 const OMITTED: [&str; 12] = [
@@ -42,13 +42,22 @@ pub struct KeptFailure<'a> {
     pub reproduced: Rate,
 }
 
-/// An unused path in `regressions/`, beside the description or else in the current folder.
+/// The folder that gets the regression tests of a system. `rashomon test` only runs those beside the project file.
+fn project_folder(plan: &Plan) -> PathBuf {
+    if let Some(folder) = project::current() {
+        return folder;
+    }
+    let description = description_file(&plan.system.saved());
+    let beside_description = description.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+    let folder = project::containing(beside_description).unwrap_or(beside_description);
+    let current = std::env::current_dir().unwrap_or_default();
+    folder.strip_prefix(current).unwrap_or(folder).to_owned()
+}
+
+/// An unused path in `regressions/`: in the project, or else beside the description, or else in the current folder.
 #[must_use]
 pub fn default_path(plan: &Plan, signature: &Signature) -> PathBuf {
-    let description = description_file(&plan.system.saved());
-    let project = description.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
-    let current = std::env::current_dir().unwrap_or_default();
-    let folder = project.strip_prefix(current).unwrap_or(project).join(DEFAULT_FOLDER);
+    let folder = project_folder(plan).join(project::REGRESSIONS);
     let words = signature.as_str().split(|char: char| !char.is_ascii_alphabetic()).filter(|word| !word.is_empty());
     let words = Vec::from_iter(words.take(MAX_NAME_WORDS));
     let name = format!("{}-{}", plan.system.name(), words.join("-").to_lowercase());

@@ -6,7 +6,6 @@ use rashomon_supervisor::BlockedThread;
 
 use super::interleaving::describe_stack;
 
-pub(super) const TITLE: &str = "threads that wait for a lock or a condition variable";
 const MAX_STACKS: usize = 12;
 
 /// `None` unless the server has stopped to respond. Threads with the same stack share a line.
@@ -20,7 +19,7 @@ pub(super) fn remark(threads: &[BlockedThread], verdict: &VerdictFile) -> Option
     // The oldest ones are idle workers, or belong to processes that were killed before.
     let too_many = groups.len().saturating_sub(MAX_STACKS);
     let lines = Vec::from_iter(groups.into_iter().skip(too_many).map(describe));
-    (!lines.is_empty()).then(|| Remark { title: TITLE.into(), text: lines.join("\n"), source: None })
+    (!lines.is_empty()).then(|| Remark { title: Remark::BLOCKED_THREADS.into(), text: lines.join("\n"), source: None })
 }
 
 fn describe(group: &[&BlockedThread]) -> String {

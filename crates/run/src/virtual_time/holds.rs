@@ -1,8 +1,8 @@
 //! Shows where threads were held.
 
 use rashomon_events::{Action, Event};
-use rashomon_report::Remark;
 use rashomon_report::describe::between;
+use rashomon_report::{RANDOM_HOLDS_TITLE, Remark};
 use rashomon_supervisor::HeldThread;
 
 use super::interleaving;
@@ -33,7 +33,7 @@ pub(super) fn remark(holds: &[HeldThread], checked: &ObservedRun) -> Option<Rema
         }
     };
     sentences.push(format!("{HOLDS_FILE} lists all holds."));
-    Some(Remark { title: "holds".into(), text: sentences.join(". "), source: None })
+    Some(Remark { title: RANDOM_HOLDS_TITLE.into(), text: sentences.join(". "), source: None })
 }
 
 pub(super) fn event(hold: &HeldThread) -> Event {

@@ -14,7 +14,6 @@ use rashomon_trail::writer_of;
 
 use super::holds::HOLDS_FILE;
 
-pub(super) const TITLE: &str = "interleaving";
 const MAX_PLACES: usize = 8;
 const MAX_FRAMES: usize = 3;
 const MAX_REQUESTS: usize = 3;
@@ -40,7 +39,7 @@ pub(super) fn remark(holds: &[HeldThread], run: &FinishedRun, anomaly: &Anomaly)
     if shown.len() < holds.len() {
         lines.push(format!("These holds are the nearest to the violation. {HOLDS_FILE} lists all holds."));
     }
-    Some(Remark { title: TITLE.into(), text: lines.join("\n"), source: None })
+    Some(Remark { title: Remark::INTERLEAVING.into(), text: lines.join("\n"), source: None })
 }
 
 /// The operations that prove a violation.

@@ -12,7 +12,7 @@ use flate2::write::GzEncoder;
 use rashomon_report::{Remark, Replay, Verdict};
 
 use super::machine::{self, Properties};
-use super::{RunOptions, Trace, VirtualRun, blocked_threads, interleaving, simulate};
+use super::{RunOptions, Trace, VirtualRun, simulate};
 use crate::plan_file::{PlanFile, PlanOfRun};
 use crate::process::ChildRuns;
 use crate::results::{RunFolder, no_links, write_bytes, write_json};
@@ -107,10 +107,8 @@ impl VirtualRun {
         }
         self.checked.events = checked.events;
         // Only the second run has call stacks.
-        let has_stacks =
-            |remark: &Remark| [blocked_threads::TITLE, interleaving::TITLE].contains(&remark.title.as_str());
-        self.checked.verdict.remarks.retain(|remark| !has_stacks(remark));
-        self.checked.verdict.remarks.extend(checked.verdict.remarks.into_iter().filter(has_stacks));
+        self.checked.verdict.remarks.retain(|remark| !remark.has_call_stacks());
+        self.checked.verdict.remarks.extend(checked.verdict.remarks.into_iter().filter(Remark::has_call_stacks));
         if file_error.is_some() {
             // The logs of the first run are more complete.
             return second.remove();

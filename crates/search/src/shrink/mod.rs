@@ -6,9 +6,12 @@
 //! - If runs repeat exactly, it must fail with some seed (`some_seed.rs`). The recorded run becomes a script, with the client and
 //!   the time of each operation, so that single operations can be removed.
 //! - Otherwise it must fail as often as the original (`as_often.rs`).
+//!
+//! Afterwards, `causes.rs` tests which of the remaining faults and settings the failure needs.
 
 mod as_often;
 mod calls;
+mod causes;
 mod ddmin;
 mod holds;
 mod leave_out;
@@ -37,6 +40,7 @@ use rashomon_run::{Backend, CheckedRun, Reference, RunOutcome};
 use crate::random_plan::replay_command;
 use crate::variation::has_failure;
 use crate::{Rate, Tries, TriesReport, Try, VariationError, VariationOptions};
+pub use causes::{Causes, find_causes};
 use method::Method;
 pub use record::script_of;
 use search::{Search, Test};

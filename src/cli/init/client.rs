@@ -1,1 +1,0 @@
-../../../examples/rust-client/src/main.rs

@@ -1,0 +1,77 @@
+//! The argument of `show`, `replay`, `shrink` and `keep`: the folder of a run, or the id of a finding.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+use rashomon_campaign::SavedFinding;
+use rashomon_plan::quote;
+use rashomon_report::Signature;
+use rashomon_run::project;
+use rashomon_search::FindingId;
+
+use crate::cli::output::DEFAULT_RESULTS;
+
+/// What the user has named.
+pub(super) enum RunArgument {
+    /// The folder of a run, or its plan.
+    Path(PathBuf),
+    Finding(Box<SavedFinding>),
+}
+
+impl RunArgument {
+    /// An id is looked up in the default folder for results. `FOLDER/ID` names another one.
+    pub(super) fn resolve(argument: &Path) -> Result<Self> {
+        let id = argument.file_name().and_then(|name| name.to_str()?.parse::<FindingId>().ok());
+        let Some(id) = id.filter(|_| !argument.exists()) else { return Ok(Self::Path(argument.into())) };
+        let folder = argument.parent().filter(|folder| !folder.as_os_str().is_empty());
+        let results = folder.map_or_else(default_results, Path::to_owned);
+        let saved = SavedFinding::find(&results, &id).with_context(|| {
+            format!("no search in {} has the finding {id}: for another folder, write FOLDER/{id}", results.display())
+        })?;
+        Ok(Self::Finding(Box::new(saved)))
+    }
+
+    /// How the user can name a finding in this results folder, quoted for a shell.
+    pub(super) fn of_finding(results: &Path, id: &FindingId) -> String {
+        if results == default_results() {
+            return id.to_string();
+        }
+        quote(&results.join(id.to_string()).to_string_lossy())
+    }
+
+    /// For a finding, it is the shrunk run if there is one.
+    pub(super) fn best_run(&self) -> Result<PathBuf> {
+        match self {
+            Self::Path(path) => Ok(path.clone()),
+            Self::Finding(saved) => run_of(saved, saved.finding.best_run()),
+        }
+    }
+
+    /// For a finding, it is the run as the search has made it.
+    pub(super) fn original_run(&self) -> Result<PathBuf> {
+        match self {
+            Self::Path(path) => Ok(path.clone()),
+            Self::Finding(saved) => run_of(saved, saved.finding.smallest.folder.as_deref()),
+        }
+    }
+
+    /// `None` for a path.
+    pub(super) fn signature(&self) -> Option<&Signature> {
+        match self {
+            Self::Path(_) => None,
+            Self::Finding(saved) => Some(&saved.finding.signature),
+        }
+    }
+}
+
+/// `rashomon test` saves the results of a project beside its file, whichever subfolder the user is in.
+fn default_results() -> PathBuf {
+    project::current().unwrap_or_default().join(DEFAULT_RESULTS)
+}
+
+fn run_of(SavedFinding { finding, folder }: &SavedFinding, relative: Option<&Path>) -> Result<PathBuf> {
+    let run = relative.map(|relative| folder.join(relative)).filter(|run| run.is_dir());
+    run.with_context(|| {
+        format!("the files of finding {} are gone. This repeats its run: {}", finding.id, finding.smallest.command)
+    })
+}
