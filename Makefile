@@ -17,7 +17,7 @@ LARGE_TEST_SYSTEMS = hdfs rabbitmq galera kafka mongodb
 .PHONY: demo install dist test test-unit test-all test-slow test-large prepare-tests known-servers oracle test-systems bug-benchmark bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
 
 demo: packages
-	$(CARGO) run --profile demo -- test --out results
+	$(CARGO) run --profile demo -- test raft --out results
 
 # Installs the binary, its manual page and bash completions. Without sudo: `make install PREFIX=~/.local`.
 PREFIX ?= /usr/local
@@ -115,9 +115,11 @@ test: prepare-tests
 # All tests that `make test` leaves out.
 test-all: test-slow test-large
 
-# Each of these needs the machine for about a minute, mostly to start its servers. They would not fit into the 90 minutes of .ci/run.
+# Each of these needs the machine for about a minute, to start its servers or to make many runs. They would not fit into the 90 minutes of .ci/run.
 LARGE_TESTS = binary_id(rashomon::end_to_end) & ( \
-	test(/^(hdfs|kafka)::/) | test(/without_faults::(galera|mongodb|rabbitmq)/) | test(parts::orders_are_lost) )
+	test(/^(hdfs|kafka)::/) | test(/without_faults::(galera|mongodb|rabbitmq)/) | test(parts::orders_are_lost) \
+	| test(/^verdicts::(stalls::with_(test_commands|a_workload)|acknowledged::only_io_errors)/) \
+	| test(/^shrink::(the_settings_that|shrunk_failures_of_locks)/) | test(aimed_crashes::the_first_start_is) )
 
 # The matrices, and the further long tests of each feature.
 test-slow: prepare-tests
