@@ -74,6 +74,8 @@ pub struct Observations {
     pub unrecovered_survivors: Vec<NodeId>,
     /// The requests that made no progress while no fault was active.
     pub stalls: Vec<Stall>,
+    /// The nodes that neither exited nor went on serving after SIGTERM.
+    pub hung_shutdowns: Vec<crate::HungShutdown>,
     /// The rounds of the plan that have started, in order.
     pub rounds: Vec<PlayedRound>,
     /// The outage that has ended the rounds.

@@ -68,7 +68,9 @@ pub use host_driver::{Driver, DriverKind, InvalidName, SshServer, TargetName};
 pub use hosts::{HostCommands, Hosts};
 pub use http_request::PreparedRequest;
 pub use initial_data::{DataReuse, InitialData};
-pub use liveness::{NotRecovered, Stall, StallExcuse, StalledRequests, Symptom, UnrepeatedRequest};
+pub use liveness::{
+    HungShutdown, NotRecovered, Stall, StallExcuse, StalledRequests, Symptom, UnrepeatedRequest, WaitEnd,
+};
 pub use load::{AFTER_LAST_FAULT_MS, Burst, VALUE_BYTES, max_value_bytes, values_per_read};
 pub use locks::LockSettings;
 pub use long_run::LongRun;

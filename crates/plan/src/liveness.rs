@@ -1,6 +1,7 @@
 //! What a run has observed about requests that stopped working.
 
 use std::fmt;
+use std::time::Duration;
 
 use rashomon_core::{NodeId, Time};
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,40 @@ pub struct Stall {
     pub is_ongoing: bool,
     /// Why the server may not be to blame.
     pub excuse: Option<StallExcuse>,
+    /// `None` if nobody has waited for its end.
+    #[serde(default)]
+    pub end: Option<WaitEnd>,
+}
+
+/// What became of something that had missed its deadline. Each time includes the time until that deadline.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WaitEnd {
+    /// It happened after this time.
+    Late(Duration),
+    /// It had still not happened after this time.
+    Never(Duration),
+}
+
+impl WaitEnd {
+    /// Whether it happened at all.
+    #[must_use]
+    pub fn is_late(self) -> bool {
+        matches!(self, Self::Late(_))
+    }
+}
+
+/// A node that had to be killed long after SIGTERM, while no other fault was active.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct HungShutdown {
+    /// The node.
+    pub node: NodeId,
+    /// When it got the signal.
+    pub from: Time,
+    /// When it was killed.
+    pub until: Time,
+    /// Why it may not hang. `None` if it certainly does.
+    pub doubt: Option<String>,
 }
 
 impl Stall {
@@ -96,7 +131,8 @@ pub struct UnrepeatedRequest {
 }
 
 /// Why a cluster has not recovered.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct NotRecovered {
     /// What does not work, in a few words: `no write succeeded`.
     pub problem: String,
@@ -106,6 +142,10 @@ pub struct NotRecovered {
     pub is_violation: bool,
     /// Whether the nodes may only be slow. More time does not help those that answer with errors because their data is gone.
     pub may_need_time: bool,
+    /// Whether only a lock stays taken, although all clients have ended.
+    pub is_held_lock: bool,
+    /// `None` if nobody has waited beyond `ready_s`.
+    pub end: Option<WaitEnd>,
 }
 
 impl fmt::Display for NotRecovered {

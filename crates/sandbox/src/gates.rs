@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use rashomon_core::NodeId;
 use rashomon_supervisor::{Control, Link};
 
 use crate::virtual_time::{cut_links, failed};
@@ -41,6 +42,16 @@ impl VirtualLinks {
     /// Gives all links the longest latencies that a run without faults can have.
     pub fn use_slowest_network(self) -> Result<(), SandboxError> {
         self.0.use_slowest_network().map_err(failed)
+    }
+}
+
+impl Sandbox {
+    /// Resets the connections between this node and all clients and other nodes. Only works in virtual time.
+    pub fn reset_connections(&self, node: NodeId) -> Result<(), SandboxError> {
+        let control = Control::current().ok_or(SandboxError::RealTime)?;
+        let others = self.nodes().filter(|other| *other != node).map(Some).chain([None]);
+        let links = others.flat_map(|other| [(other, Some(node)), (Some(node), other)]);
+        control.drop_messages(links.flat_map(|link| self.address_links(link)).collect()).map_err(failed)
     }
 }
 

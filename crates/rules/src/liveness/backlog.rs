@@ -51,6 +51,11 @@ impl Backlogs {
         (backlog.timeouts - earlier_timeouts).max(abandoned as u32)
     }
 
+    /// The requests of all nodes that have timed out, and that no later one has overtaken.
+    pub(super) fn total_length(&self) -> u32 {
+        self.0.iter().map(|(node, backlog)| self.length(*node, backlog.timeouts)).sum()
+    }
+
     /// How long the node needs for so many requests, if it handles one at a time at its mean latency. `None` before its first success.
     pub(super) fn time_to_clear(&self, node: NodeId, length: u32) -> Option<Duration> {
         let backlog = self.0.get(&node)?;

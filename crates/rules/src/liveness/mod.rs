@@ -4,23 +4,40 @@
 //! last such period. This file decides what both mean for the verdict.
 
 mod backlog;
+mod baseline;
+mod failover;
 mod keys;
 mod majority;
 mod monitor;
 mod outages;
+mod proven;
 mod request;
 mod response_rate;
+mod shutdown;
 mod silences;
+
+use std::time::Duration;
 
 use rashomon_core::{Time, list_nodes};
 use rashomon_history::duration;
-use rashomon_plan::{CheckResult, FinishedRun, NotRecovered, Plan, Stall, StallExcuse, StalledRequests, Symptom};
+use rashomon_plan::{
+    CheckResult, FinishedRun, NotRecovered, Plan, Stall, StallExcuse, StalledRequests, Symptom, WaitEnd,
+};
 use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{Gap, Goal, GoalId, KnownKind, Required, Signature, TrustProblem, Untrusted};
 
+pub use baseline::ServedEverywhere;
 pub use monitor::{Checkpoint, Disturbance, Monitor, RequestId};
 pub use request::Reply;
 pub(crate) use response_rate::response_goals;
+
+/// In virtual time, whatever has missed its deadline is awaited for this much longer, and is then either late or never. Leases and
+/// redeliveries often take 30 to 90 s, and may be needed several times.
+pub const OVERTIME: Duration = Duration::from_secs(300);
+/// Some waits have a reason to be longer, but none exceeds this.
+pub const MAX_OVERTIME: Duration = Duration::from_secs(900);
+/// The end of the signature of something that only happened after its deadline.
+pub const LATE_SUFFIX: &str = ": late";
 
 const CHECK_NAME: &str = "liveness";
 /// A network may drop a request or two.
@@ -36,6 +53,7 @@ pub(crate) fn checks(run: &FinishedRun, faults: &[FaultInterval]) -> Vec<CheckRe
     let mut checks = Vec::from_iter(proven.filter_map(|stall| of_stall(&run.plan, stall)));
     // The stall of the only node is also one of the cluster.
     checks.dedup_by(|next, first| next.failures[0].signature == first.failures[0].signature);
+    checks.extend(shutdown::check(&run.observed.hung_shutdowns));
     if failed_fault_at.is_some() {
         return checks;
     }
@@ -73,9 +91,9 @@ fn may_have_backlog(run: &FinishedRun) -> bool {
     let has_success = run.operations().iter().any(|operation| operation.outcome.returned().is_some());
     // After a crash in the first start, a control run shows that requests work otherwise.
     let has_worked = has_success || run.plan.starts_nodes_in_round();
-    run.observed.stalls.iter().filter(|stall| stall.is_ongoing).any(|stall| match stall.excuse {
-        Some(StallExcuse::SlowRequests) => true,
-        Some(StallExcuse::NeverWorked) => !has_worked,
+    run.observed.stalls.iter().any(|stall| match stall.excuse {
+        Some(StallExcuse::SlowRequests) => stall.is_ongoing || stall.end.is_some_and(WaitEnd::is_late),
+        Some(StallExcuse::NeverWorked) => stall.is_ongoing && !has_worked,
         _ => false,
     })
 }
@@ -92,6 +110,7 @@ pub(crate) fn doubts(run: &FinishedRun) -> Vec<TrustProblem> {
         let detail = format!("{}. {}. The last error: {}", headline(stall), advice(excuse), stall.last_error);
         problems.push(Untrusted::PossibleStall.because(detail));
     }
+    problems.extend(run.observed.hung_shutdowns.iter().find_map(shutdown::doubt));
     if run.observed.recovered_after_ms.is_none() {
         let detail = run.observed.not_recovered.as_ref().map_or("the run ended before".into(), ToString::to_string);
         problems.push(Untrusted::NoRecovery.because(detail));
@@ -127,14 +146,30 @@ fn of_stall(plan: &Plan, stall: &Stall) -> Option<CheckResult> {
         "This is a violation of liveness: from {from} to {until}, {attempts} requests like `{example}` on {node} made no progress. \
          The last error: {}.{postponed}{}",
         last_error.trim_end_matches('.'),
-        advice_for_time(plan)
+        describe_end(stall.end, advice_for_time(plan))
     );
     let findings = vec![(headline(stall), explanation)];
     let result = CheckResult::of_findings(CHECK_NAME, "requests between faults", KnownKind::STALL, findings)?;
     let state = if stall.symptom == Symptom::NoResponse { "stalled" } else { "failing" };
     let cause = if stall.follows_disk_error { " after a disk error" } else { "" };
     let result = result.with_times([Some(*until)]);
-    Some(result.with_signatures([Signature::new(format!("{CHECK_NAME}: {state} {}{cause}", requests(stall)))]))
+    Some(result.with_signatures([signature(&format!("{state} {}{cause}", requests(stall)), stall.end)]))
+}
+
+fn signature(problem: &str, end: Option<WaitEnd>) -> Signature {
+    let suffix = if end.is_some_and(WaitEnd::is_late) { LATE_SUFFIX } else { "" };
+    Signature::new(format!("{CHECK_NAME}: {problem}{suffix}"))
+}
+
+/// What waiting has shown. `advice` is for the case that nobody has waited.
+fn describe_end(end: Option<WaitEnd>, advice: &str) -> String {
+    match end {
+        None => advice.into(),
+        Some(WaitEnd::Never(time)) => format!(" Even after {} s, that had not changed.", time.as_secs()),
+        Some(WaitEnd::Late(time)) => {
+            format!(" It worked again after {} s. If that is acceptable, increase ready_s.", time.as_secs() + 1)
+        }
+    }
 }
 
 fn requests(stall: &Stall) -> &'static str {
@@ -182,8 +217,11 @@ fn of_missing_recovery(plan: &Plan, not_recovered: &NotRecovered) -> Option<Chec
     let summary =
         format!("the cluster did not recover within {seconds} s after {when} ended: {}", not_recovered.problem);
     let advice = if not_recovered.may_need_time { advice_for_time(plan) } else { "" };
+    let end = describe_end(not_recovered.end, advice);
     let explanation =
-        format!("This is a violation of liveness: {}.{advice}", not_recovered.to_string().trim_end_matches('.'));
+        format!("This is a violation of liveness: {}.{end}", not_recovered.to_string().trim_end_matches('.'));
     let method = "a read and a write after all faults";
-    CheckResult::of_findings(CHECK_NAME, method, KnownKind::NO_RECOVERY, vec![(summary, explanation)])
+    let result = CheckResult::of_findings(CHECK_NAME, method, KnownKind::NO_RECOVERY, vec![(summary, explanation)])?;
+    let problem = if not_recovered.is_held_lock { "unexpired lease" } else { KnownKind::NO_RECOVERY };
+    Some(result.with_signatures([signature(problem, not_recovered.end)]))
 }

@@ -1,25 +1,29 @@
 //! Follows the requests of a run, and finds those that stop making progress. It has no clock, and does no I/O.
 //!
 //! A timeout that no fault explains starts a [silence](super::silences). Before a restart would hide it, the caller heals all
-//! faults and sends the request again. A response ends the silence, and `ready_s` without one proves a stall.
+//! faults and sends the request again. A response ends the silence, and `ready_s` without one proves a stall. In virtual time,
+//! the caller then goes on waiting, to learn [what becomes of it](super::proven).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rashomon_core::{NodeId, Time};
 use rashomon_history::Call;
-use rashomon_plan::{Plan, Stall, StallExcuse, StalledRequests, Symptom, UnrepeatedRequest};
+use rashomon_plan::{Environment, Plan, Stall, StallExcuse, StalledRequests, Symptom, UnrepeatedRequest, WaitEnd};
 
 use super::MIN_ATTEMPTS;
 use super::backlog::Backlogs;
+use super::baseline::{Baseline, ServedEverywhere};
+use super::failover::{FailoverPeriod, Failovers};
 use super::keys::KeyProblems;
 use super::outages::{Outage, Service};
+use super::proven::{Hang, ProvenStall};
 use super::request::{Reply, Request, elapsed, may_block};
 use super::silences::{BACKLOG_MARGIN, Evidence, RequestClass, Scope, Silence};
 
 /// A request is overdue if it takes this much longer than twice the slowest response to its type.
 const OVERDUE_AFTER: Duration = Duration::from_secs(1);
-/// For this time after a fault, timeouts of a cluster raise no suspicion. Faults should be able to hit an election.
+/// For this time after a fault, timeouts of a cluster may be those of a [failover](super::failover).
 const FAILOVER_TIME: Duration = Duration::from_secs(2);
 /// Errors, and timeouts while threads are held, only postpone a fault after this time.
 const TOLERATED_DELAY: Duration = Duration::from_secs(3);
@@ -71,6 +75,7 @@ pub struct Monitor {
     failover_time: Duration,
     idle_time: Duration,
     runs_commands: bool,
+    has_overtime: bool,
 
     disturbance: Disturbance,
     disturbance_changed_at: Time,
@@ -86,6 +91,8 @@ pub struct Monitor {
     has_routine_timeouts: bool,
     /// Whether a dequeue has returned at once although its queue was empty.
     has_nonblocking_queues: bool,
+    baseline: Baseline,
+    failovers: Failovers,
     backlogs: Backlogs,
     keys: KeyProblems,
     silences: BTreeMap<RequestClass, Silence>,
@@ -93,15 +100,6 @@ pub struct Monitor {
     stalls: Vec<ProvenStall>,
     /// The one with the most timeouts.
     unrepeated: Option<UnrepeatedRequest>,
-}
-
-struct ProvenStall {
-    stall: Stall,
-    service: Service,
-    /// `None` for an outage.
-    class: Option<RequestClass>,
-    /// The number of abandoned requests, if the node had yet to show how fast it is.
-    unmeasured_backlog: Option<u32>,
 }
 
 impl Monitor {
@@ -117,6 +115,8 @@ impl Monitor {
             failover_time: if servers > 1 { FAILOVER_TIME } else { Duration::ZERO },
             idle_time: if runs_commands { limit } else { MIN_IDLE_TIME.max(between_requests * IDLE_REQUESTS) },
             runs_commands,
+            has_overtime: plan.environment == Environment::VirtualTime,
+            baseline: Baseline::new(plan),
             keys: KeyProblems::new(plan.layout().client_nodes),
             ..Self::default()
         }
@@ -126,6 +126,9 @@ impl Monitor {
     pub fn set_disturbance(&mut self, disturbance: Disturbance, now: Time) {
         if disturbance == self.disturbance {
             return;
+        }
+        if disturbance.may_block || !disturbance.failing_disks.is_empty() {
+            self.baseline.end();
         }
         if self.disturbance.may_block {
             self.settled_at = now.plus_micros(self.failover_time.as_micros() as u64);
@@ -148,8 +151,9 @@ impl Monitor {
         self.silences.clear();
         self.outages.clear();
         self.keys.restart();
+        self.failovers.restart();
         self.pending.values_mut().for_each(|request| request.met_disk_errors = false);
-        self.stalls.iter_mut().for_each(|proven| proven.stall.is_ongoing = false);
+        self.stalls.iter_mut().for_each(ProvenStall::abandon);
     }
 
     /// Records a request. Also returns the time that its client should add to its timeout.
@@ -176,10 +180,19 @@ impl Monitor {
 
     fn add_request(&mut self, request: Request, now: Time) -> (RequestId, Duration) {
         let mut extra_time = Duration::ZERO;
-        if !self.silences.is_empty() && !self.has_ongoing_hang() {
-            for silence in RequestClass::all_of(&request).iter().filter_map(|class| self.silences.get(class)) {
-                extra_time = extra_time.max(silence.extra_time(self.limit, now));
+        if !self.silences.is_empty() {
+            let classes = RequestClass::all_of(&request);
+            for silence in classes.iter().filter_map(|class| self.silences.get(class)) {
+                if !self.has_ongoing_hang() {
+                    extra_time = extra_time.max(silence.extra_time(self.limit, now));
+                }
             }
+            for proven in self.stalls.iter().filter(|proven| proven.class().is_some_and(|it| classes.contains(it))) {
+                extra_time = extra_time.max(proven.extra_time(now));
+            }
+        }
+        if self.measures_server(&request) {
+            self.failovers.send(&request);
         }
         self.sent += 1;
         let id = RequestId(self.sent);
@@ -190,6 +203,8 @@ impl Monitor {
     /// Records the end of a request. `error` is only quoted.
     pub fn complete(&mut self, id: RequestId, reply: Reply, error: &str, now: Time) {
         let Some(request) = self.pending.remove(&id) else { return };
+        self.baseline.add(&request, reply);
+        self.failovers.complete(&request, reply, self.failover_period(), now);
         if request.tests_connecting && matches!(reply, Reply::Timeout | Reply::NotSent) {
             return self.time_out(&request, error, now);
         }
@@ -201,8 +216,9 @@ impl Monitor {
             return self.time_out(&request, error, now);
         }
         if !self.silences.is_empty() {
+            let is_progress = Service::of_node(&request).is_progress(&request, reply);
             for class in RequestClass::all_of(&request).iter().filter(|class| class.scope != Scope::SomeRequests) {
-                self.end_silence(class);
+                self.end_silence(class, is_progress.then_some(now));
             }
         }
         // A test command may also fail because of data that an interrupted one has left, so its errors prove nothing.
@@ -237,11 +253,63 @@ impl Monitor {
             || (is_last && self.keys.has_failing_read())
             // At the end, the check of the recovery deals with the other errors.
             || (!is_last && (self.suspects_outage(now) || self.keys.has_failed_for(TOLERATED_DELAY)))
+            || (!is_last && self.suspects_failover(now))
+    }
+
+    /// Whether a proven stall goes on, and the caller should heal all faults and call [`start_overtime`](Self::start_overtime).
+    #[must_use]
+    pub fn needs_overtime(&self) -> bool {
+        self.stalls.iter().any(|proven| self.should_await(proven))
+    }
+
+    /// From now on, requests like those of the ongoing stalls wait longer and longer.
+    pub fn start_overtime(&mut self, now: Time) {
+        for index in 0..self.stalls.len() {
+            if self.should_await(&self.stalls[index]) {
+                self.stalls[index].start_overtime(now);
+            }
+        }
+    }
+
+    /// Whether a stall is still awaited.
+    #[must_use]
+    pub fn is_in_overtime(&self, now: Time) -> bool {
+        self.stalls.iter().filter_map(ProvenStall::awaited_until).any(|until| now < until)
+    }
+
+    /// The stalls that have outlasted their overtime never end.
+    pub fn end_overtime(&mut self, now: Time) {
+        self.stalls.iter_mut().for_each(|proven| proven.end_overtime(now));
+    }
+
+    fn should_await(&self, proven: &ProvenStall) -> bool {
+        // A stall that comes back after each restart is only awaited once.
+        let is_repetition = self.stalls.iter().any(|earlier| {
+            let is_similar =
+                earlier.stall.requests == proven.stall.requests && earlier.stall.symptom == proven.stall.symptom;
+            is_similar && earlier.stall.end.is_some() && !earlier.stall.is_ongoing
+        });
+        self.has_overtime && proven.can_be_awaited() && self.has_worked(&proven.service) && !is_repetition
+    }
+
+    fn has_worked(&self, service: &Service) -> bool {
+        matches!(service, Service::Key { .. }) || self.working.contains_key(service)
+    }
+
+    /// What all nodes have served before the first fault.
+    #[must_use]
+    pub fn served_everywhere(&self) -> ServedEverywhere {
+        self.baseline.served_everywhere()
     }
 
     /// The requests to send again, the oldest first. The workload gets `delay` to do that by itself.
     #[must_use]
     pub fn requests_to_repeat(&self, delay: Duration, now: Time) -> Vec<(NodeId, Call)> {
+        if self.is_in_overtime(now) {
+            let awaited = self.stalls.iter().filter(|proven| proven.awaited_until().is_some());
+            let requests = awaited.map(|proven| &proven.request).filter(|request| !request.tests_connecting);
+            return requests.map(|request| (request.node, request.call.clone())).collect();
+        }
         if self.disturbance.may_block || !self.disturbance.failing_disks.is_empty() || self.has_ongoing_hang() {
             return Vec::new();
         }
@@ -259,7 +327,8 @@ impl Monitor {
 
     /// Gives up on requests that the workload no longer sends, and that the caller can't repeat.
     pub fn drop_abandoned(&mut self, can_repeat: impl Fn(&Call) -> bool, now: Time) {
-        let Some(healed_at) = self.healed_at() else { return };
+        // In overtime, the clients pause on purpose.
+        let Some(healed_at) = self.healed_at().filter(|_| !self.is_in_overtime(now)) else { return };
         self.keys.drop_idle(self.idle_time, now);
         let mut abandoned = Vec::new();
         for (class, silence) in &self.silences {
@@ -270,7 +339,7 @@ impl Monitor {
             }
         }
         for class in abandoned {
-            let Some(silence) = self.end_silence(&class) else { continue };
+            let Some(silence) = self.end_silence(&class, None) else { continue };
             let is_worst = self.unrepeated.as_ref().is_none_or(|worst| silence.timeouts > worst.timeouts);
             if class.scope != Scope::SomeRequests && silence.is_suspicious() && is_worst {
                 let example = silence.first.example();
@@ -294,9 +363,11 @@ impl Monitor {
     #[must_use]
     pub fn results(&self) -> (Vec<Stall>, Option<UnrepeatedRequest>) {
         let mut stalls = Vec::new();
-        for ProvenStall { stall, service, unmeasured_backlog, .. } in &self.stalls {
-            if matches!(service, Service::Key { .. }) || self.working.contains_key(service) {
-                let was_slow = unmeasured_backlog.is_some_and(|length| self.is_long_backlog(stall.node, length));
+        for ProvenStall { stall, service, hang, .. } in &self.stalls {
+            if self.has_worked(service) {
+                let waited = if let Some(WaitEnd::Never(time)) = stall.end { time } else { self.limit };
+                let unmeasured = hang.as_ref().filter(|hang| hang.time_to_clear.is_none());
+                let was_slow = unmeasured.is_some_and(|hang| self.exceeds(stall.node, hang.backlog, waited));
                 let excuse = stall.excuse.or(was_slow.then_some(StallExcuse::SlowRequests));
                 stalls.push(Stall { excuse, ..stall.clone() });
             } else if stall.symptom == Symptom::NoResponse {
@@ -313,18 +384,24 @@ impl Monitor {
     pub fn has_long_backlog(&self) -> bool {
         self.silences.iter().any(|(class, silence)| {
             let length = self.backlogs.length(class.node, silence.earlier_timeouts);
-            self.is_long_backlog(class.node, length)
+            self.exceeds(class.node, length, self.limit)
         })
     }
 
-    fn is_long_backlog(&self, node: NodeId, length: u32) -> bool {
-        self.backlogs.time_to_clear(node, length).is_some_and(|time| time * BACKLOG_MARGIN > self.limit)
+    /// Whether nodes that are this slow may have needed more than `ready_s` for the requests that their clients had abandoned.
+    #[must_use]
+    pub fn had_long_backlog_at(&self, latency: Duration) -> bool {
+        latency * self.backlogs.total_length() * BACKLOG_MARGIN > self.limit
+    }
+
+    fn exceeds(&self, node: NodeId, backlog: u32, limit: Duration) -> bool {
+        self.backlogs.time_to_clear(node, backlog).is_some_and(|time| time * BACKLOG_MARGIN > limit)
     }
 
     /// Whether requests are proven to hang, and still do.
     #[must_use]
     pub fn has_ongoing_hang(&self) -> bool {
-        self.stalls.iter().any(|proven| proven.stall.is_ongoing && proven.class.is_some())
+        self.stalls.iter().any(|proven| proven.stall.is_ongoing && proven.hang.is_some())
     }
 
     /// Since when no fault is active.
@@ -332,6 +409,25 @@ impl Monitor {
     pub fn healed_at(&self) -> Option<Time> {
         let Disturbance { may_block, may_delay, failing_disks, .. } = &self.disturbance;
         (!may_block && !may_delay && failing_disks.is_empty()).then_some(self.disturbance_changed_at)
+    }
+
+    fn failover_period(&self) -> Option<FailoverPeriod> {
+        self.healed_at().map(|healed_at| FailoverPeriod { healed_at, settled_at: self.settled_at })
+    }
+
+    fn suspects_failover(&self, now: Time) -> bool {
+        let Some(period) = self.failover_period() else { return false };
+        self.failovers.overdue(period, now).any(|(service, unanswered, delay)| {
+            let is_pending = self.pending.values().any(|request| Service::of_node(request) == *service);
+            let has_timed_out = unanswered.last_timeout_at.is_some_and(|time| elapsed(time, now) <= self.idle_time);
+            let is_unusual = self.working.get(service).is_some_and(|slowest| delay >= *slowest * 2);
+            (is_pending || has_timed_out) && is_unusual
+        })
+    }
+
+    /// A test command also spends time on its own, and a blocking call waits for other clients.
+    fn measures_server(&self, request: &Request) -> bool {
+        !self.runs_commands && !request.may_block
     }
 
     /// Whether a fault would explain an error of this request.
@@ -368,8 +464,10 @@ impl Monitor {
     }
 
     fn note_speed(&mut self, request: &Request, reply: Reply, now: Time) {
-        // A test command also spends time on its own, and a blocking call waits for other clients.
-        let measures_server = !self.runs_commands && !request.may_block;
+        let measures_server = self.measures_server(request);
+        if self.is_undisturbed(request) {
+            self.stalls.iter_mut().for_each(|proven| proven.note_speed(request, reply, now));
+        }
         if measures_server && reply.is_success() {
             self.backlogs.add_success(request, self.may_fail(request), now);
         } else if measures_server && reply == Reply::Timeout {
@@ -388,13 +486,13 @@ impl Monitor {
         }
         if key.is_progress(request, reply) {
             self.keys.add_progress(&key);
-            self.end_outage(&key);
+            self.end_outage(&key, now);
         } else if reply != Reply::Timeout && !self.may_fail(request) {
             self.keys.add_error(&key, request, now);
             if self.healed_at().is_some()
                 && let Some(stall) = self.keys.take_proof(&key, request, error, self.limit)
             {
-                self.add_stall(stall, key, None);
+                self.add_stall(stall, key, request, None);
             }
         }
     }
@@ -424,10 +522,8 @@ impl Monitor {
                 // A rare type may never have reached this node, while others that hang with it did.
                 let mut silent = self.silences.values().map(|silence| Service::of_node(&silence.first));
                 let service = silent.find(|service| self.working.contains_key(service));
-                self.add_stall(stall, service.unwrap_or_else(|| Service::of_node(request)), Some(class));
-                if let Some(proven) = self.stalls.last_mut() {
-                    proven.unmeasured_backlog = time_to_clear.is_none().then_some(backlog);
-                }
+                let service = service.unwrap_or_else(|| Service::of_node(request));
+                self.add_stall(stall, service, request, Some(Hang { class, backlog, time_to_clear }));
             }
         }
     }
@@ -451,17 +547,21 @@ impl Monitor {
         stall
     }
 
-    fn end_silence(&mut self, class: &RequestClass) -> Option<Silence> {
-        for proven in self.stalls.iter_mut().filter(|proven| proven.class.as_ref() == Some(class)) {
-            proven.stall.is_ongoing = false;
+    /// `progress_at` is `None` if the requests only get errors now, or are no longer sent.
+    fn end_silence(&mut self, class: &RequestClass, progress_at: Option<Time>) -> Option<Silence> {
+        for proven in self.stalls.iter_mut().filter(|proven| proven.class() == Some(class)) {
+            match progress_at {
+                Some(now) => proven.end_late(now),
+                None => proven.abandon(),
+            }
         }
         self.silences.remove(class)
     }
 
-    fn end_outage(&mut self, service: &Service) {
+    fn end_outage(&mut self, service: &Service, now: Time) {
         self.outages.remove(service);
-        for proven in self.stalls.iter_mut().filter(|proven| proven.class.is_none() && proven.service == *service) {
-            proven.stall.is_ongoing = false;
+        for proven in self.stalls.iter_mut().filter(|proven| proven.hang.is_none() && proven.service == *service) {
+            proven.end_late(now);
         }
     }
 
@@ -469,7 +569,7 @@ impl Monitor {
         if !self.may_fail(request) {
             self.started.insert(request.node);
         }
-        self.end_outage(&service);
+        self.end_outage(&service, now);
         let latency = if self.is_undisturbed(request) { elapsed(request.sent_at, now) } else { Duration::ZERO };
         let slowest = self.working.entry(service).or_default();
         *slowest = latency.max(*slowest);
@@ -499,10 +599,11 @@ impl Monitor {
         if is_healed && outage.errors >= MIN_ATTEMPTS && elapsed(outage.from, request.sent_at) >= self.limit {
             let mut stall = request.stall(Symptom::Errors, outage.from, now, outage.errors, error);
             // As in the recovery, every node must serve or reject reads.
-            let may_reject = is_of_node && (is_custom || !request.call.only_reads());
+            let must_serve = request.call.only_reads() || (request.call.is_write() && self.served_everywhere().writes);
+            let may_reject = is_of_node && (is_custom || !must_serve);
             stall.excuse = may_reject.then_some(StallExcuse::MayReject);
             self.outages.remove(&service);
-            self.add_stall(stall, service, None);
+            self.add_stall(stall, service, request, None);
         }
     }
 
@@ -513,12 +614,12 @@ impl Monitor {
         })
     }
 
-    fn add_stall(&mut self, mut stall: Stall, service: Service, class: Option<RequestClass>) {
+    fn add_stall(&mut self, mut stall: Stall, service: Service, request: &Request, hang: Option<Hang>) {
         if self.runs_commands {
             stall.requests = StalledRequests::Commands;
         }
         self.stalls.truncate(MAX_STALLS - 1);
-        self.stalls.push(ProvenStall { stall, service, class, unmeasured_backlog: None });
+        self.stalls.push(ProvenStall::new(stall, service, request, hang));
     }
 }
 

@@ -77,6 +77,7 @@ impl Request {
             follows_disk_error: false,
             is_ongoing: true,
             excuse: None,
+            end: None,
         }
     }
 }

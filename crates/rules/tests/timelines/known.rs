@@ -29,7 +29,7 @@ fn a_crash_does_not_hide_a_recovery_that_had_already_failed() {
         add_crash(&mut run, 1, 30);
         let problem = "n2 does not answer".into();
         run.observed.not_recovered =
-            Some(NotRecovered { problem, details: String::new(), is_violation, may_need_time: true });
+            Some(NotRecovered { problem, is_violation, may_need_time: true, ..NotRecovered::default() });
         assert_eq!(has_new_finding(&run, "crash", &[]), is_violation);
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use rashomon_core::NodeId;
-use rashomon_history::{Call, ErrorCode, Outcome, Returned, shortened};
+use rashomon_history::{Call, ErrorCode, Key, Outcome, Returned, Value, shortened};
 use rashomon_nemesis::Clients;
 use rashomon_plan::{
     Access, Client, ClientConfig, Future, HealthProbe, Invariant, LockSettings, NeverPaused, PauseGate, Plan,
@@ -128,6 +128,24 @@ impl RunClient {
     /// Waits while the client is paused.
     pub(crate) async fn pass(&mut self) {
         self.gate.pass().await;
+    }
+
+    /// Acquires a lock in a new session, and releases it. Returns the outcome of the acquire, or else that of the session, and the
+    /// node that has responded.
+    pub(crate) async fn try_lock(
+        &mut self,
+        key: Key,
+        owner: Value,
+        permits: u32,
+        timeout: Duration,
+    ) -> (Outcome, String) {
+        let opened = self.call(&Call::OpenSession { owner: owner.clone() }, timeout).await;
+        if !matches!(opened.0, Outcome::Ok(_)) {
+            return opened;
+        }
+        let acquired = self.call(&Call::Acquire { key: key.clone(), owner: owner.clone(), permits }, timeout).await;
+        self.call(&Call::Release { key, owner, permits }, timeout).await;
+        acquired
     }
 
     /// Whether the client can't recover from an error.

@@ -17,6 +17,7 @@ mod padded_values;
 mod rejections;
 mod renamed_keys;
 mod stop;
+mod throttle;
 mod traffic;
 mod workload_run;
 mod written_keys;

@@ -23,6 +23,7 @@ use crate::clients::old_reads::OldReads;
 use crate::clients::ordered_call::ordered_call;
 use crate::clients::pacer::{Pacer, RETRY_PAUSE};
 use crate::clients::rejections::Rejections;
+use crate::clients::throttle::Throttle;
 use crate::clients::written_keys::WrittenKeys;
 use crate::clients::{Acknowledged, Order, RunClient, Stop, Traffic, is_invalid};
 
@@ -53,6 +54,8 @@ pub(crate) struct WorkloadRun {
     pub(crate) traffic: Traffic,
     /// Finds the requests that make no progress.
     pub(crate) liveness: Liveness,
+    /// Slows down everything that sends requests or polls.
+    pub(crate) throttle: Throttle,
     /// What the last fault has left in the registers.
     pub(crate) last_values: LastValues,
     has_leases: bool,
@@ -107,6 +110,7 @@ impl WorkloadRun {
             counts: Counts::default(),
             traffic: Traffic::default(),
             liveness: Liveness::new(plan),
+            throttle: Throttle::default(),
             last_values: LastValues::default(),
             has_leases: plan.workload.has_leases(),
             has_stateless_clients: plan.has_stateless_clients(),
@@ -472,6 +476,7 @@ impl ClientLoop {
                 continue;
             }
             self.client.pass().await;
+            workload.throttle.pass().await;
             // Other clients just send their next call early.
             if let Some(order) = order
                 && workload.has_stateless_clients

@@ -22,7 +22,7 @@ use super::hosts::{HostDrivers, HostsInjector, access, connect};
 use super::injector::SandboxInjector;
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
 use super::shared_files::share_files;
-use super::shutdown::terminate;
+use super::shutdown::{OverdueShutdown, terminate};
 
 pub(crate) struct RunningCluster {
     nodes: Nodes,
@@ -154,6 +154,21 @@ impl RunningCluster {
             }
             Servers::Foreign(drivers) => Arc::new(HostsInjector { drivers: drivers.clone(), clients }),
         })
+    }
+
+    /// The nodes that a fault of the [injector](Self::injector) is slow to stop.
+    pub(crate) fn overdue_shutdowns(&self) -> tokio::sync::mpsc::UnboundedReceiver<OverdueShutdown> {
+        let (sender, receiver) = tokio::sync::mpsc::unbounded_channel();
+        if let Some(injector) = self.sandbox_injector() {
+            injector.report_overdue_shutdowns(sender);
+        }
+        receiver
+    }
+
+    /// See [`Sandbox::reset_connections`].
+    pub(crate) fn reset_connections(&self, node: NodeId) -> Result<()> {
+        let Servers::Started { sandbox, .. } = &self.servers else { return Ok(()) };
+        Ok(sandbox.reset_connections(node)?)
     }
 
     /// See [`SandboxInjector::repair_damaged`].
@@ -292,7 +307,7 @@ impl RunningCluster {
         let Servers::Started { sandbox, .. } = &self.servers else { return Ok(()) };
         // A server may exit when it loses another node.
         sandbox.nodes().filter_map(|node| self.node(node)).for_each(Node::expect_exit);
-        Ok(sandbox.at_once(sandbox.nodes(), |node| terminate(node, false)).map(drop)?)
+        Ok(sandbox.at_once(sandbox.nodes(), |node| terminate(node, false, None)).map(drop)?)
     }
 
     /// Starts all nodes after [`Self::terminate`].

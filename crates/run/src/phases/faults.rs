@@ -161,6 +161,7 @@ impl Run<'_> {
         // The delay only grows when a wait for responses is over.
         while Instant::now() < end() || stalls.is_waiting() || self.round_log.borrow().is_confirming_stall {
             tokio::time::sleep_until(end().max(Instant::now() + POLL_INTERVAL)).await;
+            self.workload.throttle.pass().await;
         }
     }
 

@@ -10,12 +10,13 @@ use rashomon_core::Time;
 use rashomon_crash::normalize;
 use rashomon_history::{Recorder, shortened};
 use rashomon_plan::{CheckResult, Invariant};
+use rashomon_rules::liveness::LATE_SUFFIX;
 use rashomon_verdict::{Goal, GoalId, Required, Signature};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::Run;
-use super::retries::{LATE_SUFFIX, Retries};
+use super::retries::Retries;
 
 /// How often the last check is tried, and the pause in between. A pool may still have broken connections.
 const FINAL_TRIES: usize = 3;

@@ -21,6 +21,7 @@ mod new_connections;
 mod observations;
 mod old_keys;
 mod overload;
+mod overtime;
 mod progress;
 mod recovery;
 mod repeated_requests;
@@ -29,6 +30,7 @@ mod retries;
 mod rounds;
 mod server_checks;
 mod set_up;
+mod shutdowns;
 mod signatures;
 mod stalls;
 mod survivors;
@@ -46,7 +48,7 @@ use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_command::{OpenedFiles, observe_children};
 use rashomon_core::NodeId;
-use rashomon_plan::{CheckResult, DamagedNode, FinalState, Observations, Plan, StallExcuse};
+use rashomon_plan::{CheckResult, DamagedNode, FinalState, HungShutdown, Observations, Plan, StallExcuse, WaitEnd};
 use rashomon_sandbox::Inside;
 
 use crate::assertions::AssertionWatch;
@@ -87,6 +89,7 @@ struct Run<'a> {
     violated: Stop,
     /// Whether requests were proven to hang, and the end of the faults has not helped.
     is_stalled: Cell<bool>,
+    hung_shutdowns: RefCell<Vec<HungShutdown>>,
     round_log: RefCell<RoundLog>,
     /// How often the nodes were found to exchange messages without end.
     message_loops: Cell<u64>,
@@ -183,14 +186,14 @@ pub(crate) async fn observe(
         progress.phase("heal");
         let recovery = match &tests {
             Some(tests) => tests.recover().await?,
-            None => run.recover(ready_after).await?,
+            None => run.recover(ready_after, &liveness).await?,
         };
         match recovery {
             Ok(duration) => recovered_after_ms = u64::try_from(duration.as_millis()).ok(),
-            Err(mut problem) => {
-                if problem.may_need_time && liveness.has_long_backlog() {
-                    problem.details += recovery::BACKLOG_ADVICE;
-                    problem.is_violation = false;
+            Err(problem) => {
+                // A late recovery must not hide what the final reads would show.
+                if let Some(WaitEnd::Late(duration)) = problem.end {
+                    recovered_after_ms = u64::try_from(duration.as_millis()).ok();
                 }
                 not_recovered = Some(problem);
                 unrecovered_survivors = run.unrecovered_survivors().await?;
@@ -221,7 +224,7 @@ pub(crate) async fn observe(
             final_reads.1 += aged_reads.wanted;
             aged_check = aged_reads.result;
             invariants.check_at_end(&run).await;
-            not_recovered = run.write_old_keys(&mut final_state).await?;
+            not_recovered = run.write_old_keys(&mut final_state).await?.or(not_recovered.take());
         } else if !run.cluster.unexpected_exits().is_empty() {
             invariants.check_after_crash().await;
         }
@@ -247,7 +250,8 @@ pub(crate) async fn observe(
     tests.into_iter().for_each(|tests| tests.add_results_to(&mut programs));
 
     progress.phase("tear down");
-    let Run { cluster, used_nodes, watch, log_watch, workload, round_log, .. } = run;
+    let Run { cluster, used_nodes, watch, log_watch, workload, round_log, hung_shutdowns, .. } = run;
+    let mut hung_shutdowns = hung_shutdowns.into_inner();
     let mut round_log = round_log.into_inner();
     round_log.add_missed_steps(plan, &workload.dispatcher.unsent_steps());
     let RoundLog { rounds, mut stalled_majority, .. } = round_log;
@@ -276,6 +280,7 @@ pub(crate) async fn observe(
     if is_disk_full {
         // A server may wait for space.
         stalled_majority = None;
+        hung_shutdowns.clear();
         not_recovered.iter_mut().for_each(|problem| problem.is_violation = false);
         unrecovered_survivors.clear();
         stalls.iter_mut().for_each(|stall| stall.excuse = Some(StallExcuse::FullMachine));
@@ -305,6 +310,7 @@ pub(crate) async fn observe(
         aging_error: failed_write.map(|write| write.to_string()),
         unrecovered_survivors,
         stalls,
+        hung_shutdowns,
         rounds,
         stalled_majority,
         unrepeated_request,

@@ -1,13 +1,14 @@
-//! The last step of the recovery: the keys of the workload must accept writes again.
+//! The last step of the recovery: the keys of the workload must accept writes again, and its locks must become free.
 //!
 //! A write could hide a loss. So these writes follow the final reads and the invariants, and are not in the history.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use anyhow::Result;
 use rashomon_history::{Call, ErrorCode, Outcome, shortened};
-use rashomon_plan::{FinalState, NotRecovered};
+use rashomon_plan::{FinalState, LockSettings, NotRecovered};
 use rashomon_workloads::{ALL, Role};
 use tokio::time::Instant;
 
@@ -29,11 +30,20 @@ enum KeyStatus {
     Blocked(NotRecovered),
 }
 
+/// The responses of all nodes to one attempt each.
+#[derive(Default)]
+struct Failures {
+    errors: Vec<String>,
+    rejected: usize,
+}
+
 struct KeyWriter<'a> {
     run: &'a Run<'a>,
     /// One for each node. The first one has had the last success.
     clients: VecDeque<RunClient>,
     values: NewValues,
+    /// The number of sessions so far. Each attempt to acquire a lock has its own.
+    sessions: u64,
     /// The operations that the generator does not return any more.
     exhausted: BTreeSet<String>,
 }
@@ -41,16 +51,20 @@ struct KeyWriter<'a> {
 impl Run<'_> {
     /// Writes to each key once more, and counts those that it has left out. Returns the problem of the first one that stays blocked.
     pub(super) async fn write_old_keys(&self, state: &mut FinalState) -> Result<Option<NotRecovered>> {
-        // Locks may be held by clients that have ended. A script lists all writes of its run.
-        if self.plan.workload.has_leases() || self.plan.script.is_some() || self.violated.is_requested() {
+        let has_leases = self.plan.workload.has_leases();
+        // A script lists all writes of its run.
+        if (self.plan.script.is_some() && !has_leases) || self.violated.is_requested() {
             return Ok(None);
         }
         let clients = self.readers()?.into();
-        let mut writer =
-            KeyWriter { run: self, clients, values: NewValues::AFTER_FINAL_READS, exhausted: BTreeSet::new() };
+        let values = NewValues::AFTER_FINAL_READS;
+        let mut writer = KeyWriter { run: self, clients, values, sessions: 0, exhausted: BTreeSet::new() };
+        let mut keys = self.workload.written_keys.kept();
+        // The sets that locks protect are in a store of our own.
+        keys.retain(|written| !has_leases || matches!(written.write, Call::Acquire { .. }));
         let deadline = Instant::now() + TIME_BUDGET;
         state.unwritten_keys = self.workload.written_keys.forgotten();
-        for written in self.workload.written_keys.kept() {
+        for written in keys {
             let status = if Instant::now() < deadline { writer.write(&written).await? } else { KeyStatus::Untested };
             match status {
                 KeyStatus::Writable => {}
@@ -63,11 +77,14 @@ impl Run<'_> {
 }
 
 impl KeyWriter<'_> {
-    /// Tries all nodes in turn, until one accepts a write or `ready_s` has passed.
+    /// Tries all nodes in turn, until one accepts a write or `ready_s` has passed. A lock also gets the time of its lease.
     async fn write(&mut self, written: &WrittenKey) -> Result<KeyStatus> {
         let run = self.run;
-        let limit = run.plan.system.info().ready_deadline;
-        let deadline = Instant::now() + limit;
+        let is_lock = matches!(written.write, Call::Acquire { .. });
+        let lease_ms = if is_lock { LockSettings::of(&run.plan.settings).ttl_ms } else { 0 };
+        let limit = run.plan.system.info().ready_deadline + Duration::from_millis(lease_ms);
+        let first_attempt_at = Instant::now();
+        let deadline = first_attempt_at + limit;
         // An account may be empty, or all seats may be sold.
         let may_reject = matches!(written.write, Call::Custom(_) | Call::Transfer { .. });
         let mut timeout = Duration::from_millis(run.plan.operation_deadline_ms);
@@ -75,19 +92,10 @@ impl KeyWriter<'_> {
         let mut overload = None;
         while !run.is_broken() {
             let started_at = Instant::now();
-            let mut errors = Vec::new();
-            let mut rejected = 0;
-            for _ in 0..self.clients.len() {
-                let Some(call) = self.another_write(written)? else { return Ok(KeyStatus::Untested) };
-                let (outcome, node) = self.clients[0].call(&call, timeout).await;
-                let Some(error) = outcome.reason() else { return Ok(KeyStatus::Writable) };
-                if is_not_understood(&outcome) || self.clients[0].is_broken() {
-                    return Ok(KeyStatus::Untested);
-                }
-                rejected += usize::from(is_rejected(&outcome));
-                errors.push(format!("`{call}` on {node}: {}", shortened(error, MAX_ERROR_CHARS)));
-                self.clients.rotate_left(1);
-            }
+            let Failures { errors, rejected } = match self.try_all_nodes(written, timeout).await? {
+                ControlFlow::Break(status) => return Ok(status),
+                ControlFlow::Continue(failures) => failures,
+            };
             let is_late = Instant::now() >= deadline;
             if may_reject && rejected == self.clients.len() || run.is_broken() {
                 break;
@@ -97,7 +105,12 @@ impl KeyWriter<'_> {
                 break;
             }
             if is_late {
-                return Ok(KeyStatus::Blocked(blocked(written, &errors, overload.explains(limit))));
+                let problem = blocked(written, &errors, overload.explains(limit));
+                let attempt = async || {
+                    Ok(matches!(self.try_all_nodes(written, timeout).await?, ControlFlow::Break(KeyStatus::Writable)))
+                };
+                let end = run.retry_in_overtime(first_attempt_at, attempt).await?;
+                return Ok(KeyStatus::Blocked(NotRecovered { end, ..problem }));
             }
             if started_at.elapsed() >= timeout {
                 timeout = next_timeout(timeout, deadline.saturating_duration_since(Instant::now()));
@@ -106,6 +119,30 @@ impl KeyWriter<'_> {
             interval = MAX_RETRY_INTERVAL.min(interval * 2);
         }
         Ok(KeyStatus::Untested)
+    }
+
+    async fn try_all_nodes(
+        &mut self,
+        written: &WrittenKey,
+        timeout: Duration,
+    ) -> Result<ControlFlow<KeyStatus, Failures>> {
+        let mut failures = Failures::default();
+        for _ in 0..self.clients.len() {
+            let Some(call) = self.another_write(written)? else { return Ok(ControlFlow::Break(KeyStatus::Untested)) };
+            let client = &mut self.clients[0];
+            let (outcome, node) = match call.clone() {
+                Call::Acquire { key, owner, permits } => client.try_lock(key, owner, permits, timeout).await,
+                _ => client.call(&call, timeout).await,
+            };
+            let Some(error) = outcome.reason() else { return Ok(ControlFlow::Break(KeyStatus::Writable)) };
+            if is_not_understood(&outcome) || client.is_broken() {
+                return Ok(ControlFlow::Break(KeyStatus::Untested));
+            }
+            failures.rejected += usize::from(is_rejected(&outcome));
+            failures.errors.push(format!("`{call}` on {node}: {}", shortened(error, MAX_ERROR_CHARS)));
+            self.clients.rotate_left(1);
+        }
+        Ok(ControlFlow::Continue(failures))
     }
 
     /// A generated call may name an object of another key. The write that the key has once accepted can't.
@@ -123,6 +160,11 @@ impl KeyWriter<'_> {
     fn another_write(&mut self, written: &WrittenKey) -> Result<Option<Call>> {
         match &written.write {
             Call::Custom(_) => self.generate_write(written),
+            Call::Acquire { key, .. } => {
+                self.sessions += 1;
+                let owner = format!("rashomon-last-{}", self.sessions).into();
+                Ok(Some(Call::Acquire { key: key.clone(), owner, permits: self.run.plan.workload.permits() }))
+            }
             write => Ok(self.values.renew(write)),
         }
     }
@@ -173,6 +215,11 @@ fn blocked(written: &WrittenKey, errors: &[String], is_overloaded: bool) -> NotR
     if is_overloaded {
         details += overload::ADVICE;
     }
-    let problem = format!("the key {} no longer accepts writes", written.key);
-    NotRecovered { problem, details, is_violation: !is_overloaded, may_need_time: false }
+    let is_held_lock = matches!(written.write, Call::Acquire { .. });
+    let problem = if is_held_lock {
+        format!("the lock {} stays taken, although all clients have ended and their leases are over", written.key)
+    } else {
+        format!("the key {} no longer accepts writes", written.key)
+    };
+    NotRecovered { problem, details, is_violation: !is_overloaded, is_held_lock, ..NotRecovered::default() }
 }

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use crate::clients::{RunClient, is_invalid, rejection};
 use anyhow::Result;
-use rashomon_core::list_nodes;
+use rashomon_core::{NodeId, list_nodes};
 use rashomon_history::{Call, ErrorCode, Key, MicroOp, Outcome, ProcessId, ReadValue, Returned, Value, shortened};
-use rashomon_plan::NotRecovered;
+use rashomon_plan::{NotRecovered, WaitEnd};
+use rashomon_rules::liveness::{Monitor, ServedEverywhere};
 use rashomon_workloads::{Interface, Role};
 use tokio::time::Instant;
 
@@ -26,8 +27,9 @@ const DAMAGED_DEADLINE: Duration = Duration::from_secs(10);
 const MAX_READS_BEFORE_WRITE: usize = 20;
 /// Generators move on to new keys after fewer writes than this.
 const MAX_SKIPPED_WRITES: usize = 2000;
-pub(super) const BACKLOG_ADVICE: &str =
+const BACKLOG_ADVICE: &str =
     " A node may still be working on requests that have timed out: increase ready_s, or use fewer clients.";
+const SERVED_BEFORE: &str = " Before the first fault, every node served these requests.";
 pub(super) const MAX_ERROR_CHARS: usize = 200;
 pub(super) const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of the first lock that is acquired as a write. The workload never gets that far.
@@ -85,7 +87,10 @@ struct Probe {
 struct Recovery<'a> {
     run: &'a Run<'a>,
     deadline: Instant,
+    served_everywhere: ServedEverywhere,
     probes: Vec<Probe>,
+    /// They ask for unfinished work.
+    readers: Vec<RunClient>,
     /// Whether any write succeeded before. If not, there is nothing to come back.
     needs_write: bool,
     /// All writes to registers use the same one: the others must keep what the faults left in them.
@@ -99,17 +104,22 @@ struct Recovery<'a> {
 
 impl Run<'_> {
     /// Waits until the nodes agree on a leader, serve what they served before, and have no unfinished work. Returns how long that
-    /// took. `first_start` is how long the cluster took to become ready at the beginning.
-    pub(super) async fn recover(&self, first_start: Duration) -> Result<Result<Duration, NotRecovered>> {
+    /// took. `first_start` is how long the cluster took to become ready at the beginning, and `workload` has followed the requests
+    /// until now.
+    pub(super) async fn recover(
+        &self,
+        first_start: Duration,
+        workload: &Monitor,
+    ) -> Result<Result<Duration, NotRecovered>> {
         let started_at = Instant::now();
         let limit = self.plan.system.info().ready_deadline;
         let damaged = self.cluster.damaged_nodes();
         if damaged.is_empty() {
-            return self.recover_within(limit, first_start).await;
+            return self.recover_intact(first_start, workload).await;
         }
         for (repairs, limit) in [(false, limit.min(DAMAGED_DEADLINE + first_start * 2)), (true, limit)] {
             self.cluster.repair_damaged(repairs)?;
-            if self.recover_within(limit, first_start).await?.is_ok() {
+            if Recovery::new(self, limit, workload)?.await_deadline().await?.is_none() {
                 return Ok(Ok(started_at.elapsed()));
             }
         }
@@ -118,8 +128,10 @@ impl Run<'_> {
             self.cluster.retire(*node)?;
             self.watch.retire(*node);
         }
-        let recovered = self.recover_within(limit, first_start).await?;
-        Ok(recovered.map(|_| started_at.elapsed()).map_err(|problem| NotRecovered {
+        let Some(problem) = Recovery::new(self, limit, workload)?.await_deadline().await? else {
+            return Ok(Ok(started_at.elapsed()));
+        };
+        Ok(Err(NotRecovered {
             problem: format!("{} without {}, which had a damaged file", problem.problem, list_nodes(&damaged)),
             is_violation: false,
             ..problem
@@ -131,47 +143,41 @@ impl Run<'_> {
         self.stop.is_requested() || self.is_stalled.get() || !self.cluster.unexpected_exits().is_empty()
     }
 
-    async fn recover_within(&self, limit: Duration, first_start: Duration) -> Result<Result<Duration, NotRecovered>> {
+    async fn recover_intact(
+        &self,
+        first_start: Duration,
+        workload: &Monitor,
+    ) -> Result<Result<Duration, NotRecovered>> {
         let started_at = Instant::now();
-        let mut recovery = Recovery::new(self, started_at + limit)?;
-        let mut readers = self.readers()?;
-        let mut overload = Overload::measure(&self.cluster);
-        let mut interval = POLL_INTERVAL;
-        loop {
-            self.cluster.repair_damaged(false)?;
-            let is_settled = self.watch.is_settled();
-            if self.is_broken() {
-                recovery.deadline = recovery.deadline.min(started_at + BROKEN_DEADLINE);
-            }
-            // If the health probes never agree, requests show whether they are right.
-            if is_settled || started_at.elapsed() > limit / 2 {
-                recovery.send_requests().await?;
-                interval = (interval * 2).min(MAX_RETRY_INTERVAL);
-            }
-            let mut problem = recovery.problem();
-            if problem.is_none() && !is_quiet(self.plan, &mut readers).await {
-                problem = Some(violation("work is still unfinished", String::new()));
-            }
-            let Some(mut problem) = problem else { return Ok(Ok(started_at.elapsed())) };
-            if Instant::now() >= recovery.deadline || recovery.has_swallowed_writes() {
-                if overload.explains(limit) || first_start > limit / 2 {
-                    problem.details += overload::ADVICE;
-                    problem.is_violation = false;
-                }
-                if self.is_broken() {
-                    let reason =
-                        "the wait was cut short, because a server had ended or stalled, or the run was stopped";
-                    problem = NotRecovered { is_violation: false, ..violation(reason, String::new()) };
-                }
-                return Ok(Err(problem));
-            }
-            overload.sleep(interval).await;
+        let limit = self.plan.system.info().ready_deadline;
+        let mut recovery = Recovery::new(self, limit, workload)?;
+        let Some(mut problem) = recovery.await_deadline().await? else { return Ok(Ok(started_at.elapsed())) };
+        let (stalls, _) = workload.results();
+        let has_waited = stalls.iter().any(|stall| stall.is_ongoing && matches!(stall.end, Some(WaitEnd::Never(_))));
+        if problem.is_violation && !has_waited {
+            problem.end = self.retry_in_overtime(started_at, async || recovery.try_once().await).await?;
         }
+        if first_start > limit / 2 && problem.end.is_none_or(WaitEnd::is_late) && !self.is_broken() {
+            problem.details += overload::ADVICE;
+            problem.is_violation = false;
+        }
+        let mut has_backlog = workload.has_long_backlog();
+        if problem.may_need_time && problem.end.is_some_and(WaitEnd::is_late) {
+            // Only now can the nodes show whether they have become slow.
+            let measured_from = Instant::now();
+            Recovery::new(self, limit, workload)?.await_deadline().await?;
+            has_backlog |= workload.had_long_backlog_at(measured_from.elapsed());
+        }
+        if problem.may_need_time && has_backlog {
+            problem.details += BACKLOG_ADVICE;
+            problem.is_violation = false;
+        }
+        Ok(Err(problem))
     }
 }
 
 impl<'a> Recovery<'a> {
-    fn new(run: &'a Run<'a>, deadline: Instant) -> Result<Self> {
+    fn new(run: &'a Run<'a>, limit: Duration, workload: &Monitor) -> Result<Self> {
         let probe = |client| Probe {
             client,
             process: run.workload.process_of_new_client(),
@@ -184,7 +190,9 @@ impl<'a> Recovery<'a> {
         let has_written = |probe: &Probe| run.workload.traffic.of(&probe.client.assigned_node()).has_written;
         Ok(Self {
             run,
-            deadline,
+            deadline: Instant::now() + limit,
+            served_everywhere: workload.served_everywhere(),
+            readers: run.readers()?,
             // A script lists all writes of its run. The generator would repeat their values.
             needs_write: run.plan.script.is_none() && probes.iter().any(has_written),
             probes,
@@ -196,7 +204,58 @@ impl<'a> Recovery<'a> {
         })
     }
 
-    /// Sends each node the requests that have not succeeded there yet.
+    /// Returns the problem that is left at the deadline, or nothing as soon as the cluster has recovered.
+    async fn await_deadline(&mut self) -> Result<Option<NotRecovered>> {
+        let run = self.run;
+        let started_at = Instant::now();
+        let limit = self.deadline - started_at;
+        let mut overload = Overload::measure(&run.cluster);
+        let mut interval = POLL_INTERVAL;
+        loop {
+            run.cluster.repair_damaged(false)?;
+            let is_settled = run.watch.is_settled();
+            if run.is_broken() {
+                self.deadline = self.deadline.min(started_at + BROKEN_DEADLINE);
+            }
+            // If the health probes never agree, requests show whether they are right.
+            if is_settled || started_at.elapsed() > limit / 2 {
+                self.send_requests().await?;
+                interval = (interval * 2).min(MAX_RETRY_INTERVAL);
+            }
+            let Some(mut problem) = self.problem_or_unfinished_work().await else { return Ok(None) };
+            if Instant::now() >= self.deadline || self.has_swallowed_writes() {
+                if overload.explains(limit) {
+                    problem.details += overload::ADVICE;
+                    problem.is_violation = false;
+                }
+                if run.is_broken() {
+                    let reason =
+                        "the wait was cut short, because a server had ended or stalled, or the run was stopped";
+                    problem = NotRecovered { is_violation: false, ..violation(reason, String::new()) };
+                }
+                return Ok(Some(problem));
+            }
+            overload.sleep(interval).await;
+        }
+    }
+
+    /// One more attempt at each node, after the deadline. Returns whether the cluster has recovered.
+    async fn try_once(&mut self) -> Result<bool> {
+        self.probes.iter_mut().for_each(|probe| probe.first_sent_at = None);
+        self.send_requests().await?;
+        self.run.watch.poll_now(&Vec::from_iter(NodeId::all(self.run.plan.nodes))).await;
+        Ok(self.problem_or_unfinished_work().await.is_none())
+    }
+
+    async fn problem_or_unfinished_work(&mut self) -> Option<NotRecovered> {
+        let problem = self.problem();
+        if problem.is_none() && !is_quiet(self.run.plan, &mut self.readers).await {
+            return Some(violation("work is still unfinished", String::new()));
+        }
+        problem
+    }
+
+    /// Sends each node the requests that have not succeeded there yet. After the deadline, only the nodes that have had none get any.
     async fn send_requests(&mut self) -> Result<()> {
         let mut probes = std::mem::take(&mut self.probes);
         let read = self.run.plan.probe();
@@ -295,18 +354,12 @@ impl<'a> Recovery<'a> {
         Ok(Response::Success)
     }
 
-    /// Acquires a lock that is not in the history. The locks of the workload may be held by clients that have ended.
+    /// Acquires a lock that is not in the history. The locks of the workload may still be held by clients that have ended.
     async fn acquire(&mut self, Probe { client, timeout, .. }: &mut Probe, key_prefix: char) -> Response {
         self.next_lock += 1;
         let key = Key::from(format!("{key_prefix}{}", self.next_lock));
         let owner = Value::from(format!("rashomon-probe-{}", self.next_lock));
-        let mut outcome = client.call(&Call::OpenSession { owner: owner.clone() }, *timeout).await.0;
-        if matches!(outcome, Outcome::Ok(_)) {
-            outcome =
-                client.call(&Call::Acquire { key: key.clone(), owner: owner.clone(), permits: 1 }, *timeout).await.0;
-            client.call(&Call::Release { key, owner, permits: 1 }, *timeout).await;
-        }
-        Response::of(&outcome)
+        Response::of(&client.try_lock(key, owner, 1, *timeout).await.0)
     }
 
     /// Reads the first and the last value that were written: a replica may lag, and a single write may be lost.
@@ -373,7 +426,12 @@ impl<'a> Recovery<'a> {
         }
         let has_responded =
             |probe: &Probe| traffic(probe).has_served || workload.rejections.has_rejected_reads(probe.client.node_id());
-        if let Some(probe) = self.probes.iter().find(|probe| probe.read.is_none() && has_responded(probe)) {
+        let must_read = self.served_everywhere.reads && plan.probe().only_reads();
+        let has_stopped_reading = |probe: &&Probe| {
+            if must_read { probe.read != Response::Success } else { probe.read.is_none() && has_responded(probe) }
+        };
+        if let Some(probe) = self.probes.iter().find(has_stopped_reading) {
+            let hint = if must_read { SERVED_BEFORE } else { hint };
             let node = probe.client.assigned_node();
             let problem = violation(format!("{node} no longer serves reads"), errors(|probe| &probe.read) + hint);
             // A former leader may answer with an error that only its authors know to be a rejection.
@@ -382,7 +440,7 @@ impl<'a> Recovery<'a> {
             let has_roles = !plan.system.abilities().configuration.roles(plan).is_empty();
             // Of two equal nodes that serve reads, one is a follower. Then a node that stays silent does not reject them by design.
             let is_stuck = serving >= 2 && !has_roles && matches!(probe.read, Response::Timeout(_));
-            let may_reject = is_former_leader && plan.system.info().has_custom_clients && !is_stuck;
+            let may_reject = is_former_leader && plan.system.info().has_custom_clients && !is_stuck && !must_read;
             let had_time = probe.first_sent_at.is_some_and(|time| time < self.deadline);
             return Some(NotRecovered {
                 is_violation: had_time && !may_reject,
@@ -390,12 +448,25 @@ impl<'a> Recovery<'a> {
                 ..problem
             });
         }
-        let has_stopped_writing = |probe: &&Probe| probe.write.is_none() && traffic(probe).has_written;
+        let must_write = self.served_everywhere.writes;
+        let has_stopped_writing = |probe: &&Probe| {
+            if must_write {
+                probe.write != Response::Success
+            } else {
+                probe.write.is_none() && traffic(probe).has_written
+            }
+        };
         if let Some(probe) = self.probes.iter().find(has_stopped_writing).filter(|_| self.needs_write) {
             let problem = format!("{} no longer accepts writes", probe.client.assigned_node());
             let errors = errors(|probe| &probe.write);
-            let hint = rashomon_rules::advice_for_accepted(&errors).unwrap_or(hint);
-            return Some(doubt(problem, errors + hint));
+            let had_time = probe.first_sent_at.is_some_and(|time| time < self.deadline);
+            return Some(match rashomon_rules::advice_for_accepted(&errors) {
+                None if must_write && had_time => NotRecovered {
+                    may_need_time: matches!(probe.write, Response::Timeout(_)),
+                    ..violation(problem, errors + SERVED_BEFORE)
+                },
+                advice => doubt(problem, errors + advice.unwrap_or(hint)),
+            });
         }
         if self.needs_write && !self.is_returned {
             return Some(doubt("writes are acknowledged, but no node returns them".into(), String::new()));
@@ -408,7 +479,13 @@ impl<'a> Recovery<'a> {
 }
 
 fn violation(problem: impl Into<String>, details: String) -> NotRecovered {
-    NotRecovered { problem: problem.into(), details, is_violation: true, may_need_time: true }
+    NotRecovered {
+        problem: problem.into(),
+        details,
+        is_violation: true,
+        may_need_time: true,
+        ..NotRecovered::default()
+    }
 }
 
 /// The read that returns what a call has written, and the value.

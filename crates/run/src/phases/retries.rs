@@ -2,19 +2,14 @@
 
 use std::time::Duration;
 
+use rashomon_rules::liveness::{MAX_OVERTIME, OVERTIME};
 use rashomon_sandbox::is_in_virtual_time;
 use tokio::time::{Instant, sleep_until};
 
 const MIN_PAUSE: Duration = Duration::from_millis(500);
 /// A pause is this part of the time so far, so that a long wait needs few checks.
 const PAUSE_DIVISOR: u32 = 2;
-/// Job queues often redeliver after 30 to 90 s, and a job may need several attempts.
-const MIN_OVERTIME: Duration = Duration::from_secs(300);
-const MAX_OVERTIME: Duration = Duration::from_secs(900);
 const OVERTIME_FACTOR: u32 = 3;
-
-/// The end of the signature of a check that only succeeded after its time limit.
-pub(super) const LATE_SUFFIX: &str = ": late";
 
 /// The times at which a check is repeated.
 #[derive(Clone, Copy)]
@@ -33,7 +28,7 @@ impl Retries {
 
     /// Extends the limit in virtual time, where waiting is cheap.
     pub(super) fn with_overtime(self) -> Self {
-        let overtime = (self.limit * OVERTIME_FACTOR).clamp(MIN_OVERTIME, MAX_OVERTIME);
+        let overtime = (self.limit * OVERTIME_FACTOR).clamp(OVERTIME, MAX_OVERTIME);
         if is_in_virtual_time() { Self { limit: self.limit + overtime, ..self } } else { self }
     }
 

@@ -79,6 +79,7 @@ impl<'a> Run<'a> {
             round_log: Default::default(),
             message_loops: Default::default(),
             is_stalled: false.into(),
+            hung_shutdowns: Default::default(),
             progress,
         };
         if !plan.starts_nodes_in_round() {

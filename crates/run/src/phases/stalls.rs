@@ -8,8 +8,8 @@ use rashomon_core::{NodeId, Time};
 use rashomon_disk::Failures;
 use rashomon_nemesis::faults::disk::DiskFailure;
 use rashomon_nemesis::{ActiveFaults, Fault, FaultKind, LocalFuture, NodeState, StallCheck, StepKind};
-use rashomon_plan::{Stall, StallExcuse, Symptom};
-use rashomon_rules::liveness::{Checkpoint, Disturbance, Monitor};
+use rashomon_plan::{Stall, StallExcuse, StalledRequests, Symptom};
+use rashomon_rules::liveness::{Checkpoint, Disturbance, Monitor, ServedEverywhere};
 use rashomon_sandbox::Node;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::new_connections::ConnectionTests;
 use super::overload::Overload;
 use super::repeated_requests::{Repeater, can_repeat};
+use super::shutdowns::Shutdowns;
 use super::{POLL_INTERVAL, Run};
 
 /// How often the state of the nodes is checked. In virtual time, frequent polls cost more than the requests.
@@ -38,6 +39,8 @@ pub(super) struct StallWatch<'a> {
     are_disks_repaired: Cell<bool>,
     /// A node may refuse to work with a damaged file, at any later time.
     has_damaged_files: Cell<bool>,
+    /// The node that is being stopped, if no other fault is active that it could be waiting for.
+    only_stopped_node: Cell<Option<NodeId>>,
     /// When the run reached the checkpoint at which it is waiting.
     waiting_since: Cell<Option<Time>>,
     /// Measured from the first symptom.
@@ -54,6 +57,7 @@ impl<'a> StallWatch<'a> {
             faults: RefCell::default(),
             are_disks_repaired: Cell::new(false),
             has_damaged_files: Cell::new(false),
+            only_stopped_node: Cell::new(None),
             waiting_since: Cell::new(None),
             overload: RefCell::new(None),
             examined: Cell::new(0),
@@ -84,6 +88,7 @@ impl<'a> StallWatch<'a> {
                 if !self.repeat_oldest(&mut repeater).await? {
                     pause().await;
                 }
+                self.run.workload.throttle.pass().await;
             }
             anyhow::Ok(())
         };
@@ -92,10 +97,30 @@ impl<'a> StallWatch<'a> {
             while !*ended.borrow() {
                 tests.send_due().await?;
                 pause().await;
+                self.run.workload.throttle.pass().await;
             }
             anyhow::Ok(())
         };
-        tokio::try_join!(follow, repeat, connect).map(drop)
+        let shut_down = async {
+            let mut ended = ended.clone();
+            tokio::select! {
+                biased;
+                _ = ended.wait_for(|ended| *ended) => Ok(()),
+                followed = self.follow_shutdowns() => followed,
+            }
+        };
+        tokio::try_join!(follow, repeat, connect, shut_down).map(drop)
+    }
+
+    async fn follow_shutdowns(&self) -> Result<()> {
+        let shutdowns = Shutdowns::new(self.run);
+        let mut overdue = self.run.cluster.overdue_shutdowns();
+        while let Some(shutdown) = overdue.recv().await {
+            if self.only_stopped_node.get() == Some(shutdown.node) && self.can_be_healed() {
+                shutdowns.follow(shutdown).await?;
+            }
+        }
+        Ok(())
     }
 
     /// The recovery only sends some types of requests, so the clients go on until all have a response.
@@ -147,7 +172,8 @@ impl<'a> StallWatch<'a> {
         let has_symptoms = self.monitor(|monitor, now| {
             monitor.set_disturbance(disturbance, now);
             monitor.drop_abandoned(|call| can_repeat(plan, call), now);
-            monitor.stalls_mut().skip(self.examined.get()).for_each(|stall| self.examine(stall));
+            let served = monitor.served_everywhere();
+            monitor.stalls_mut().skip(self.examined.get()).for_each(|stall| self.examine(stall, served));
             monitor.has_symptoms() && monitor.healed_at().is_some()
         });
         if has_symptoms {
@@ -157,15 +183,16 @@ impl<'a> StallWatch<'a> {
         }
     }
 
-    fn examine(&self, stall: &mut Stall) {
+    fn examine(&self, stall: &mut Stall, served: ServedEverywhere) {
         self.examined.set(self.examined.get() + 1);
-        stall.excuse = stall.excuse.or_else(|| self.excuse(stall.node, stall.symptom));
+        stall.excuse = stall.excuse.or_else(|| self.excuse(stall, served));
         if stall.excuse.is_none() && self.run.plan.is_long() {
             self.run.violated.request();
         }
     }
 
-    fn excuse(&self, node: NodeId, symptom: Symptom) -> Option<StallExcuse> {
+    fn excuse(&self, stall: &Stall, served: ServedEverywhere) -> Option<StallExcuse> {
+        let Stall { node, symptom, .. } = *stall;
         let Run { plan, watch, workload, .. } = self.run;
         let limit = plan.system.info().ready_deadline;
         let is_overloaded = self.overload.borrow().as_ref().is_some_and(|overload| overload.explains(limit));
@@ -175,13 +202,14 @@ impl<'a> StallWatch<'a> {
         if plan.hosts.is_some() && !watch.all_respond() {
             return Some(StallExcuse::HostDown);
         }
+        let is_served_everywhere = if stall.requests == StalledRequests::Writes { served.writes } else { served.reads };
         // If only the leader serves clients, a former leader may ignore or reject them by design.
         let is_follower = self.run.leader().is_some_and(|leader| leader != node);
         let was_leader = watch.leaders().iter().any(|leader| leader.node == node.to_string());
         let serving = workload.traffic.first_successes_after_fault().iter().flatten().count();
         let may_be_by_design = serving == 1 || (serving > 1 && symptom == Symptom::Errors);
         let may_ignore = is_follower && was_leader && may_be_by_design && plan.system.info().has_custom_clients;
-        may_ignore.then_some(StallExcuse::MayReject)
+        (may_ignore && !is_served_everywhere).then_some(StallExcuse::MayReject)
     }
 
     fn is_suspected(&self, checkpoint: Checkpoint) -> bool {
@@ -197,6 +225,25 @@ impl<'a> StallWatch<'a> {
             sleep(interval).await;
             interval = REFRESH_INTERVAL.min(interval * 2);
         }
+        self.await_proven_stalls().await;
+    }
+
+    fn needs_overtime(&self) -> bool {
+        self.can_be_healed() && self.monitor(|monitor, _| monitor.needs_overtime())
+    }
+
+    /// Ends with a response, or after about five minutes.
+    async fn await_proven_stalls(&self) {
+        let is_healed = || self.monitor(|monitor, _| monitor.healed_at().is_some());
+        if !self.needs_overtime() || !is_healed() {
+            return;
+        }
+        let Some(overtime) = self.run.start_overtime() else { return };
+        self.monitor(Monitor::start_overtime);
+        while overtime.can_go_on() && is_healed() && self.monitor(|monitor, now| monitor.is_in_overtime(now)) {
+            sleep(REFRESH_INTERVAL).await;
+        }
+        self.monitor(Monitor::end_overtime);
     }
 
     fn is_maintenance(&self, fault: &Fault) -> bool {
@@ -217,6 +264,14 @@ pub(super) fn only_delays(fault: &Fault) -> bool {
         }
         _ => false,
     }
+}
+
+fn only_stopped_node(active: &ActiveFaults) -> Option<NodeId> {
+    // A timer of the shutdown may depend on the wall clock.
+    let mut faults = active.iter().filter(|(fault, _)| !only_delays(fault) || fault.kind() == FaultKind::Clock);
+    let (_, targets) = faults.next()?;
+    let is_alone = faults.next().is_none() && targets.nodes.len() == 1;
+    targets.nodes.first().copied().filter(|_| is_alone)
 }
 
 fn checkpoint(step: StepKind) -> Checkpoint {
@@ -243,6 +298,7 @@ impl StallCheck for StallWatch<'_> {
                 self.has_damaged_files.set(true);
             }
         }
+        self.only_stopped_node.set(only_stopped_node(active));
         self.faults.replace(faults);
         self.refresh();
     }
@@ -266,7 +322,7 @@ impl StallCheck for StallWatch<'_> {
                 }
                 sleep(POLL_INTERVAL).await;
             }
-            false
+            self.needs_overtime()
         })
     }
 

@@ -111,6 +111,12 @@ impl Watch {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner).idle_since = Some(Instant::now());
     }
 
+    /// Undoes [`slow_down`](Self::slow_down).
+    pub(crate) fn speed_up(&self) {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner).idle_since = None;
+        self.signals.iter().for_each(|signals| signals.wanted.notify_one());
+    }
+
     /// While it is on, nodes in virtual time are rarely polled, except by [`poll_now`](Self::poll_now).
     pub(crate) fn poll_on_demand(&self, is_on: bool) {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner).is_on_demand = is_on;

@@ -18,10 +18,11 @@ use rashomon_nemesis::{
 };
 use rashomon_plan::Membership;
 use rashomon_sandbox::{Cause, Disturbance, HostLink, Node, Sandbox, SandboxError, VirtualLinks, WallClock};
+use tokio::sync::mpsc;
 
 use super::administrator::Administrator;
 use super::damage::DamagedFile;
-use super::shutdown::{STOP_DEADLINE, Shutdown, terminate};
+use super::shutdown::{OverdueShutdown, Shutdown, terminate};
 use maintenance::Maintenance;
 
 /// Uses the signals, packet filters, clocks and disks of the sandbox, the API of the cluster, and the commands of its description.
@@ -61,6 +62,7 @@ struct Faults {
     custom: BTreeSet<(NodeId, String)>,
     /// The same for those that run in the background.
     maintenance: BTreeMap<(NodeId, String), Maintenance>,
+    overdue_shutdowns: Option<mpsc::UnboundedSender<OverdueShutdown>>,
 }
 
 impl SandboxInjector {
@@ -100,8 +102,14 @@ impl SandboxInjector {
             removed: BTreeSet::new(),
             custom: BTreeSet::new(),
             maintenance: BTreeMap::new(),
+            overdue_shutdowns: None,
         };
         Self { sandbox, faults: Mutex::new(faults) }
+    }
+
+    /// From now on, the receiver decides when to kill a node that is slow to shut down.
+    pub(crate) fn report_overdue_shutdowns(&self, to: mpsc::UnboundedSender<OverdueShutdown>) {
+        self.lock().overdue_shutdowns = Some(to);
     }
 
     fn lock(&self) -> MutexGuard<'_, Faults> {
@@ -199,19 +207,21 @@ impl Faults {
     fn stop(&mut self, nodes: &BTreeSet<NodeId>) -> Result<String, InjectError> {
         self.down.extend(nodes);
         let may_interrupt = self.administrator.as_ref().is_some_and(Administrator::has_rounds);
-        let endings = self.on_running(nodes, |node| Ok((node.id(), terminate(node, may_interrupt)?)))?;
+        let overdue = self.overdue_shutdowns.as_ref();
+        let endings = self.on_running(nodes, |node| Ok((node.id(), terminate(node, may_interrupt, overdue)?)))?;
         for (node, ending) in endings {
-            let seconds = STOP_DEADLINE.as_secs();
-            let too_late = format!("{node} still ran {seconds} s after SIGTERM and was killed");
             match ending {
                 Shutdown::Complete => {}
                 Shutdown::Interrupted { place } => {
                     return Ok(format!("{node} was killed during its shutdown, {place}"));
                 }
-                Shutdown::TooSlow if self.administrator.as_ref().is_some_and(Administrator::forces_stops) => {
-                    return Ok(too_late);
+                Shutdown::TooSlow(waited) => {
+                    let too_late = format!("{node} still ran {} s after SIGTERM and was killed", waited.as_secs());
+                    if self.administrator.as_ref().is_some_and(Administrator::forces_stops) {
+                        return Ok(too_late);
+                    }
+                    return Err(format!("{too_late}; use --nemesis kill instead").into());
                 }
-                Shutdown::TooSlow => return Err(format!("{too_late}; use --nemesis kill instead").into()),
             }
         }
         Ok(format!("{} ended after SIGTERM", list_nodes(nodes)))

@@ -66,6 +66,7 @@ impl Tests<'_> {
             let pause = Duration::from_millis(MIN_PAUSE_MS + rng.between(0, 2 * mean_pause_ms));
             // The loop checks why the wait has ended.
             let _ = tokio::time::timeout(pause, ended.wait_for(|ended| *ended)).await;
+            self.run.workload.throttle.pass().await;
         }
         Ok(())
     }

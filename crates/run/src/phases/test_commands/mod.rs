@@ -114,21 +114,21 @@ impl<'a> Tests<'a> {
         while !watch.is_settled() || self.run.is_broken() {
             if self.run.is_broken() {
                 let problem = "a server had ended, or the run was stopped".into();
-                return Ok(Err(NotRecovered {
-                    problem,
-                    details: String::new(),
-                    is_violation: false,
-                    may_need_time: false,
-                }));
+                return Ok(Err(NotRecovered { problem, ..NotRecovered::default() }));
             }
             if started_at.elapsed() >= limit {
                 let is_overloaded = overload.explains(limit);
-                return Ok(Err(NotRecovered {
+                let mut problem = NotRecovered {
                     problem: watch.not_ready(&nodes.addresses),
                     details: if is_overloaded { overload::ADVICE.into() } else { String::new() },
                     is_violation: watch.first_down().is_some() && !is_overloaded && cluster.damaged_nodes().is_empty(),
                     may_need_time: true,
-                }));
+                    ..NotRecovered::default()
+                };
+                if problem.is_violation {
+                    problem.end = self.run.retry_in_overtime(started_at, async || Ok(watch.is_settled())).await?;
+                }
+                return Ok(Err(problem));
             }
             overload.sleep(POLL_INTERVAL).await;
         }

@@ -6,11 +6,11 @@ use rashomon_core::{NodeId, Time, list_nodes};
 use rashomon_history::shortened;
 use rashomon_plan::{CheckResult, ProgramResults, TestCommand, TestPhase};
 use rashomon_rules::UNSERVED_TEST;
+use rashomon_rules::liveness::LATE_SUFFIX;
 use rashomon_verdict::{Gap, Goal, GoalId, Property, PropertyKind, Required, Signature, Untrusted};
 
 use super::execution::{Execution, MAX_LINE_CHARS};
 use super::failure::{Failure, FailureCause};
-use crate::phases::retries::LATE_SUFFIX;
 
 const METHOD: &str = "exit status";
 /// For each command. More probably have a random value in their names.

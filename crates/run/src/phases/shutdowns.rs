@@ -1,0 +1,99 @@
+//! Follows a node that still runs when a service manager would kill it. It may be slow, ignore SIGTERM, or hang.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::Result;
+use rashomon_core::{NodeId, Time};
+use rashomon_history::{ErrorCode, Outcome};
+use rashomon_plan::{HungShutdown, WaitEnd};
+use rashomon_sandbox::is_in_virtual_time;
+use tokio::time::Instant;
+
+use super::Run;
+use super::retries::Retries;
+use crate::clients::RunClient;
+use crate::environment::{OverdueShutdown, STOP_DEADLINE};
+
+const REAL_TIME_DOUBT: &str =
+    "It may hang, or only be slow. In virtual time (--simulate), Rashomon can wait long enough to tell.";
+const NO_REQUESTS_DOUBT: &str = "It may hang or ignore the signal, and no request to it can tell which. If it ignores SIGTERM by \
+                                 design, leave out the fault `stop`.";
+
+/// What a node does while it should be shutting down.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Activity {
+    Serving,
+    Silent,
+    /// It passes its health probe, but has no clients.
+    Unknown,
+}
+
+pub(super) struct Shutdowns<'a> {
+    run: &'a Run<'a>,
+    /// The nodes that have outlasted a whole wait. Their later shutdowns would show nothing new.
+    examined: RefCell<BTreeSet<NodeId>>,
+}
+
+impl<'a> Shutdowns<'a> {
+    pub(super) fn new(run: &'a Run<'a>) -> Self {
+        Self { run, examined: RefCell::default() }
+    }
+
+    /// Returns when the node has exited, or should be killed. No other fault may be active: the node could be waiting for its end.
+    pub(super) async fn follow(&self, mut shutdown: OverdueShutdown) -> Result<()> {
+        let node = shutdown.node;
+        if self.examined.borrow().contains(&node) {
+            return Ok(());
+        }
+        tokio::select! {
+            biased;
+            () = shutdown.ended() => Ok(()),
+            examined = self.examine(node) => examined,
+        }
+    }
+
+    async fn examine(&self, node: NodeId) -> Result<()> {
+        let run = self.run;
+        let now = || run.workload.recorder().now();
+        let from = Time(now().0.saturating_sub(STOP_DEADLINE.as_nanos() as u64));
+        if is_in_virtual_time() {
+            // Some servers wait by design until all clients have disconnected.
+            run.cluster.reset_connections(node)?;
+            let end = run.retry_in_overtime(Instant::now(), async || Ok(false)).await?;
+            if !matches!(end, Some(WaitEnd::Never(_))) {
+                return Ok(());
+            }
+        } else if self.activity(node).await? != Activity::Serving {
+            let mut retries = Retries::within(run.plan.system.info().ready_deadline);
+            while !run.is_broken() && retries.wait().await {}
+        }
+        self.examined.borrow_mut().insert(node);
+        let doubt = match self.activity(node).await? {
+            _ if run.is_broken() => return Ok(()),
+            Activity::Serving => return Ok(()),
+            Activity::Unknown => Some(NO_REQUESTS_DOUBT.into()),
+            Activity::Silent => (!is_in_virtual_time()).then(|| REAL_TIME_DOUBT.into()),
+        };
+        run.hung_shutdowns.borrow_mut().push(HungShutdown { node, from, until: now(), doubt });
+        Ok(())
+    }
+
+    async fn activity(&self, node: NodeId) -> Result<Activity> {
+        let Run { plan, nodes, watch, .. } = self.run;
+        watch.poll_now(&[node]).await;
+        let is_healthy = watch.latest()[node.index()].is_some();
+        if plan.runs_test_commands() || !plan.layout().client_nodes.contains(&node) {
+            return Ok(if is_healthy { Activity::Unknown } else { Activity::Silent });
+        }
+        let timeout = Duration::from_millis(plan.operation_deadline_ms).max(STOP_DEADLINE);
+        let (outcome, responder) = RunClient::reader(plan, node, nodes)?.call(&plan.probe(), timeout).await;
+        let is_serving = match &outcome {
+            Outcome::Ok(_) => responder == node.to_string(),
+            // A follower may reject all requests.
+            _ => is_healthy && !outcome.was_not_sent() && outcome.error_code() != Some(ErrorCode::Timeout),
+        };
+        Ok(if is_serving { Activity::Serving } else { Activity::Silent })
+    }
+}
