@@ -20,7 +20,7 @@ use rashomon_sandbox::{
     Entered, Inside, NAME_SERVER, NodeCommand, SUBORDINATE_IDS_ADVICE, Sandbox, SandboxError, enter_for_supervisor,
     enter_with_subordinate_ids, has_several_users,
 };
-use rashomon_supervisor::{Ending, Machine, Options, RunHash, supervise};
+use rashomon_supervisor::{Ending, Machine, Options, RunHash, RunPaths, supervise};
 
 use super::Failure;
 use rashomon_run::{Availability, Prerequisite, SandboxInjector};
@@ -348,7 +348,8 @@ fn try_sandbox(inside: &Inside, folder: &Path) -> Vec<Finding> {
         Ok(()) => Finding::ok("dns", format!("each node has a name server at {NAME_SERVER}")),
         Err(error) => Finding::missing("dns", &error),
     });
-    findings.push(match built.separate_files(|files| files.share(folder)).and_then(|()| launch(&built)) {
+    let paths = RunPaths { writable: vec![folder.into()], ..RunPaths::default() };
+    findings.push(match built.separate_files(paths, |_| {}).and_then(|_| launch(&built)) {
         Ok(()) => Finding::ok("nodes", "processes run in their namespaces"),
         Err(error) => Finding::missing("nodes", &error),
     });

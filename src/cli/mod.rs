@@ -96,6 +96,12 @@ enum Command {
     /// Run the plan on standard input below the supervisor
     #[command(hide = true)]
     RunSupervised,
+    /// Mask the secrets in the folder of a run that was killed
+    #[command(hide = true)]
+    MaskSecrets {
+        /// The folder of the run
+        folder: std::path::PathBuf,
+    },
     /// Try the prerequisite on standard input in a sandbox
     #[command(hide = true)]
     Probe,
@@ -140,6 +146,10 @@ pub fn main() -> ExitCode {
         Command::Supervise => rashomon_run::virtual_time::supervise().map_err(Failure::Internal),
         Command::RunSupervised => {
             rashomon_run::virtual_time::control(&crate::BuiltInSystems).map_err(Failure::Internal)
+        }
+        Command::MaskSecrets { folder } => {
+            rashomon_run::results::mask_killed_run(&folder);
+            Ok(ExitCode::SUCCESS)
         }
         Command::Probe => rashomon_run::probe_for_parent().map_err(Failure::Internal),
         Command::Completions(args) => Ok(completions::completions(&args)),

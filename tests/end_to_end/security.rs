@@ -237,6 +237,44 @@ fn secrets_are_masked_if_a_server_does_not_start() {
 }
 
 #[test]
+fn secrets_are_masked_after_rashomon_was_killed() {
+    if !can_build_sandboxes() {
+        return;
+    }
+    let project = Project::new("command = ['sh', '-c', 'echo $API_TOKEN > state; echo $API_TOKEN; exec sleep 600']");
+    let controller = Background::start(&mut project.command("test ./kv.toml"));
+    wait_until("the server has logged the secret", || project.read("results/latest/nodes/n1/node.log").contains(TOKEN));
+    drop(controller);
+    wait_until("the secret is masked", || !all_text(&project.path("results")).contains(TOKEN));
+    assert_eq!(project.read("results/latest/nodes/n1/data/state"), "*******\n");
+}
+
+#[test]
+fn initial_data_with_a_secret_is_not_cached() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+        return;
+    }
+    let project =
+        Project::new("command = ['sh', '-c', 'echo $API_TOKEN > state; exec python3 $0 8000', './server.py']");
+    project.write("server.py", &SERVER.replace("random.random() < 0.1", "False"));
+    let output = project
+        .run("test ./kv.toml --simulate --initial-data aged:20 --nemesis none --time-limit 1s --rate 20 --seed 1");
+    assert!(output.stderr.contains("a server has stored a secret"), "{output}");
+    assert!(all_text(&project.path("results")).contains("'API_TOKEN': '*******'"), "{output}");
+    assert_no_secrets(&all_text(project.0.path()));
+}
+
+#[test]
+fn a_client_with_a_secret_is_not_cached() {
+    let project = Project::new("");
+    let client = "client_build = ['sh', '-c', 'mkdir etc; echo $API_TOKEN > etc/login']\nclient = ['true']";
+    let head = "name = 'kv'\nprotocol = 'process'\nworkloads = ['register']\nport = 8000\ncommand = ['true']";
+    project.write("kv.toml", &format!("{head}\n{client}"));
+    project.run("test ./kv.toml").expect_error(255, &["etc/login contains a secret"]);
+    assert_no_secrets(&all_text(project.0.path()));
+}
+
+#[test]
 fn a_search_warns_about_a_file_in_which_it_cannot_mask_secrets() {
     if !can_build_sandboxes() {
         return;

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::fs::File;
 use std::io;
@@ -24,9 +24,58 @@ pub const OWN_SECRETS: [&str; 5] = [
     "AWS_CONTAINER_AUTHORIZATION_TOKEN",
 ];
 
+/// It lists further variables that are secrets, with commas between them. Their values are also masked if they are short words.
+const DECLARED_SECRETS: &str = "RASHOMON_SECRETS";
+
 /// A variable is a secret, too, if its name ends like this.
-const SECRET_SUFFIXES: [&str; 9] =
-    ["PASSWORD", "PASSWD", "_PASS", "SECRET", "TOKEN", "API_KEY", "ACCESS_KEY", "SECRET_KEY", "PRIVATE_KEY"];
+const SECRET_SUFFIXES: [&str; 21] = [
+    "PASSWORD",
+    "PASSWD",
+    "PASSPHRASE",
+    "_PASS",
+    "_PWD",
+    "_PW",
+    "SECRET",
+    "TOKEN",
+    "_PAT",
+    "CREDENTIAL",
+    "CREDENTIALS",
+    "APIKEY",
+    "API_KEY",
+    "ACCESS_KEY",
+    "ACCOUNT_KEY",
+    "ENCRYPTION_KEY",
+    "LICENSE_KEY",
+    "MASTER_KEY",
+    "PRIVATE_KEY",
+    "SECRET_KEY",
+    "SIGNING_KEY",
+];
+/// These may also stand in the middle of a name, as in `DB_PASSWORD_PROD` or `SECRET_KEY_BASE`.
+const SECRET_WORDS: [&str; 4] = ["PASSWORD", "PASSWD", "PASSPHRASE", "SECRET"];
+/// With such a last word, a variable only says something about a secret, as `PASSWORD_FILE` does.
+const DESCRIPTIVE_WORDS: [&str; 18] = [
+    "ALGORITHM",
+    "ARN",
+    "AUTH",
+    "AUTHENTICATION",
+    "BACKEND",
+    "DIR",
+    "ENCRYPTION",
+    "FILE",
+    "ID",
+    "METHOD",
+    "MODE",
+    "NAME",
+    "PATH",
+    "POLICY",
+    "SOURCE",
+    "TYPE",
+    "URL",
+    "USER",
+];
+/// A shorter value would match in the names and the syntax of our own files.
+const MIN_DECLARED_BYTES: usize = 4;
 
 /// What is escaped in a query or a form (RFC 3986, section 2.3), in a path, and by `encodeURIComponent` of JavaScript.
 const URL_SETS: [&AsciiSet; 3] =
@@ -64,15 +113,20 @@ impl Secrets {
     }
 
     fn new(variables: impl Iterator<Item = (String, String)>) -> Self {
+        let variables = BTreeMap::from_iter(variables);
+        let declared = variables.get(DECLARED_SECRETS).map_or("", String::as_str);
         let mut forms = BTreeSet::new();
-        for (name, value) in variables {
-            let is_path = value.starts_with('/') && Path::new(&value).exists();
-            let secrets =
-                (is_secret_name(&name) && !is_path).then_some(value.as_str()).into_iter().chain(url_password(&value));
-            let decoded = url_password(&value).map(|password| percent_decode_str(password).decode_utf8_lossy());
+        for (name, value) in &variables {
+            let is_declared = is_listed(declared, name);
+            let is_path = value.starts_with('/') && Path::new(value).exists();
+            let is_secret = is_declared || (has_name_of_secret(name) && !is_path);
+            let passwords = url_password(value).into_iter().chain(password_parameter(value));
+            let secrets = is_secret.then_some(value.as_str()).into_iter().chain(passwords);
+            let decoded = url_password(value).map(|password| percent_decode_str(password).decode_utf8_lossy());
             // Logs are quoted line by line.
             let lines = secrets.chain(decoded.as_deref()).flat_map(str::lines).map(str::trim);
-            for line in lines.filter(|line| is_distinctive(line)) {
+            let can_be_masked = |line: &&str| is_distinctive(line) || (is_declared && is_maskable_on_request(line));
+            for line in lines.filter(can_be_masked) {
                 forms.extend(escaped_forms(line));
                 forms.extend(base64_forms(line));
                 for set in URL_SETS {
@@ -124,6 +178,26 @@ impl Secrets {
     /// # Errors
     /// The file can't be read or written.
     pub fn mask_file(&self, file: &File) -> io::Result<()> {
+        self.search_file(file, |position, len| file.write_all_at(&vec![b'*'; len], position))
+    }
+
+    /// Whether the file contains one of the secrets.
+    ///
+    /// # Errors
+    /// The file can't be read.
+    pub fn are_in_file(&self, file: &File) -> io::Result<bool> {
+        let mut is_found = false;
+        if !self.is_empty() {
+            self.search_file(file, |_, _| {
+                is_found = true;
+                Ok(())
+            })?;
+        }
+        Ok(is_found)
+    }
+
+    /// Calls `found` with the position and the length of each secret.
+    fn search_file(&self, file: &File, mut found: impl FnMut(u64, usize) -> io::Result<()>) -> io::Result<()> {
         let longest = self.forms.first().map_or(0, String::len);
         let length = file.metadata()?.len();
         // Blocks overlap, so that each secret is completely in one of them.
@@ -134,7 +208,7 @@ impl Secrets {
             file.read_exact_at(block, offset)?;
             for form in &self.forms {
                 for position in memmem::find_iter(block, form) {
-                    file.write_all_at(&vec![b'*'; form.len()], offset + position as u64)?;
+                    found(offset + position as u64, form.len())?;
                 }
             }
         }
@@ -143,7 +217,28 @@ impl Secrets {
 }
 
 pub(crate) fn is_secret_name(name: &str) -> bool {
-    OWN_SECRETS.contains(&name) || SECRET_SUFFIXES.iter().any(|suffix| name.to_uppercase().ends_with(suffix))
+    has_name_of_secret(name) || env::var(DECLARED_SECRETS).is_ok_and(|declared| is_listed(&declared, name))
+}
+
+fn is_listed(list: &str, name: &str) -> bool {
+    list.split(',').any(|listed| listed.trim() == name)
+}
+
+fn has_name_of_secret(name: &str) -> bool {
+    let upper_case = name.to_uppercase();
+    // A number often tells two of them apart, as in `API_TOKEN_2`.
+    let stem = upper_case.trim_end_matches(|char: char| char.is_ascii_digit() || char == '_');
+    let has_suffix = SECRET_SUFFIXES.iter().any(|suffix| stem.ends_with(suffix));
+    let has_word = stem.split('_').any(|word| SECRET_WORDS.contains(&word));
+    let is_descriptive = stem.rsplit('_').next().is_some_and(|last| DESCRIPTIVE_WORDS.contains(&last));
+    OWN_SECRETS.contains(&name) || has_suffix || (has_word && !is_descriptive)
+}
+
+/// The password in a connection string such as `host=db password=x`, `Server=db;Password=x` or `jdbc:h2:db?password=x`.
+pub(crate) fn password_parameter(value: &str) -> Option<&str> {
+    let mut parameters = value.split([' ', ';', '?', '&']).filter_map(|parameter| parameter.split_once('='));
+    let (_, password) = parameters.find(|(name, _)| name.to_lowercase().ends_with("password"))?;
+    Some(password.trim_matches(['"', '\'']))
 }
 
 /// The password in `scheme://user:password@host`.
@@ -156,6 +251,11 @@ pub(crate) fn url_password(value: &str) -> Option<&str> {
 fn is_distinctive(value: &str) -> bool {
     let is_short_word = value.len() <= 8 && value.bytes().all(|byte| byte.is_ascii_lowercase());
     value.len() >= 6 && !is_short_word && !value.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Masking a number would always damage the history.
+fn is_maskable_on_request(value: &str) -> bool {
+    value.len() >= MIN_DECLARED_BYTES && !value.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// The secret as it is and inside shell quotes, and both escaped for JSON and HTML.
@@ -216,6 +316,21 @@ mod tests {
         ]);
         let masked = secrets.mask("hunter2 ghp_abc me:pass-1@db memory-only postgres 1000000");
         assert_eq!(masked, "******* ******* me:******@db memory-only postgres 1000000");
+    }
+
+    #[test]
+    fn other_names_connection_strings_and_declared_variables_are_masked() {
+        let secrets = secrets(&[
+            ("DB_PASSWORD_PROD", "value-1"),
+            ("API_TOKEN_2", "value-2"),
+            ("DSN", "host=db password=value-3 user=me"),
+            ("PASSWORD_FILE", "etc/passwords"),
+            ("RASHOMON_SECRETS", "LOGIN, PIN"),
+            ("LOGIN", "tiger"),
+            ("PIN", "1234"),
+        ]);
+        let masked = secrets.mask("value-1 value-2 value-3 etc/passwords tiger 1234");
+        assert_eq!(masked, "******* ******* ******* etc/passwords ***** 1234");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::env;
 
 use crate::inherited_variables;
-use crate::secrets::{is_secret_name, url_password};
+use crate::secrets::{is_secret_name, password_parameter, url_password};
 
 /// The basic variables that change what programs do. The loaded files show the effect of `PATH`.
 const RUNTIME_VARIABLES: [&str; 11] = [
@@ -120,11 +120,15 @@ pub fn tested_variables(named: &[String], inherits_all: bool) -> BTreeMap<String
     tested
 }
 
-/// The value without the password of a URL, and with `.` for the working directory.
+/// The value without the password of a URL or a connection string, and with `.` for the working directory.
 fn portable(value: &str) -> String {
     let value = match url_password(value) {
         Some(password) => value.replace(&format!(":{password}@"), "@"),
         None => value.to_owned(),
+    };
+    let value = match password_parameter(&value) {
+        Some(password) => value.replace(&format!("={password}"), "="),
+        None => value,
     };
     match env::current_dir() {
         Ok(folder) if folder.parent().is_some() => value.replace(&*folder.to_string_lossy(), "."),

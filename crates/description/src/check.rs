@@ -105,6 +105,9 @@ impl Description {
                 "pass_environment has {secret}, which is only for Rashomon: copy the value to a variable with another name"
             ));
         }
+        if self.outputs.iter().any(|output| output.is_empty() || output.contains("{{")) {
+            return Err("outputs needs plain paths such as \"./coverage\", without templates".into());
+        }
         for file in &self.files {
             if !Path::new(&file.path).components().all(|part| matches!(part, Component::Normal(_))) {
                 return Err(format!("file {:?} is not in the data folder", file.path));

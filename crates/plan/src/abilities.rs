@@ -161,9 +161,9 @@ pub trait Configuration {
         false
     }
 
-    /// A folder of the machine that the nodes may write to in virtual time. They share the changes, which end with the run.
-    fn writable_folder(&self, _plan: &Plan) -> Option<PathBuf> {
-        None
+    /// The files and folders of the machine in which the writes of servers, clients and test commands outlive the run.
+    fn outputs(&self) -> Vec<PathBuf> {
+        Vec::new()
     }
 
     /// Whether clients repeat a request at other nodes until it is answered. Such clients always wait for the whole deadline.

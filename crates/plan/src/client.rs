@@ -160,6 +160,8 @@ pub struct ClientConfig {
     pub access: Arc<Access>,
     /// The network namespace for programs that the client starts, if it matters.
     pub namespace: Option<Arc<dyn Namespace>>,
+    /// The mount namespace for programs that the client starts, in which they can't change the files of the machine.
+    pub files: Option<Arc<dyn Namespace>>,
     /// The mount namespace of the assigned node, for its probes.
     pub node_files: Option<Arc<dyn Namespace>>,
     /// Pauses the client.
@@ -191,6 +193,7 @@ impl ClientConfig {
             careful: true,
             access: Arc::default(),
             namespace: None,
+            files: None,
             node_files: None,
             pause_gate: Arc::new(NeverPaused),
             shared: SharedState::default(),

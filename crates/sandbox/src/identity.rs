@@ -23,6 +23,9 @@ const FIRST_ID: u32 = 20_000;
 pub(crate) const HOSTS: &str = "/etc/hosts";
 pub(crate) const RESOLVER_CONFIG: &str = "/etc/resolv.conf";
 const USERS: &str = "/etc/passwd";
+const GROUPS: &str = "/etc/group";
+/// Each sandbox has copies of these from its start, if the machine has them.
+pub(crate) const REPLACED_FILES: [&str; 4] = [HOSTS, RESOLVER_CONFIG, USERS, GROUPS];
 
 /// Lets all processes in the sandbox resolve the names of these nodes. `folder` is for a temporary mount.
 pub(crate) fn add_host_names(names: &[(NodeId, String)], folder: &Path) -> io::Result<()> {
@@ -68,6 +71,14 @@ pub(crate) fn set_home_of_root(folder: &Path) -> io::Result<()> {
     prepend(USERS, &user_entry("root", 0), folder)
 }
 
+/// Nodes only see a later copy of the file if it is mounted on top of an earlier one.
+pub(crate) fn copy_groups(folder: &Path) -> io::Result<()> {
+    if !Path::new(GROUPS).exists() {
+        return Ok(());
+    }
+    prepend(GROUPS, "", folder)
+}
+
 /// A line of passwd(5).
 fn user_entry(name: &str, id: u32) -> String {
     let home = std::env::var("HOME").ok().filter(|home| !home.contains([':', '\n']));
@@ -92,7 +103,7 @@ pub(crate) fn set_host_name(command: &mut Command, node: NodeId) {
 /// current user has another number. So the process can use the same files, and its files belong to the current user.
 pub(crate) fn set_user(command: &mut Command, name: &str, folder: &Path) -> io::Result<()> {
     let user = find_or_add(USERS, name, |id| user_entry(name, id), folder)?;
-    let group = find_or_add("/etc/group", name, |id| format!("{name}:x:{id}:\n"), folder)?;
+    let group = find_or_add(GROUPS, name, |id| format!("{name}:x:{id}:\n"), folder)?;
     let maps = [
         (c"/proc/self/setgroups", "deny".to_owned()),
         (c"/proc/self/uid_map", format!("{user} {} 1", geteuid())),

@@ -14,8 +14,8 @@
 //! 1. [`enter`] at the very start of `main`, before there is any other thread or runtime. It returns twice: in the outer
 //!    process with [`Entered::Finished`] and the exit code, in the controller with [`Entered::Inside`].
 //! 2. [`Sandbox::build`] creates the network and the folders. It returns the sandbox and a channel that reports nodes
-//!    that ended although they were not killed. [`Sandbox::separate_files`] gives each node its own `/tmp` and home folder,
-//!    and [`Sandbox::serve_names`] a name server.
+//!    that ended although they were not killed. [`Sandbox::separate_files`] keeps the writes of nodes and clients away from the machine,
+//!    and [`Sandbox::serve_names`] gives them a name server.
 //! 3. [`Sandbox::launch`] starts a node for the first time. [`Sandbox::node`] returns the [`Node`], which can be killed,
 //!    paused and restarted, and whose clock can be changed. [`Sandbox::drop_packets`] cuts links between nodes,
 //!    and [`Sandbox::disturb_packets`] makes them slow or lossy. With [`Node::mount_disk`], a node can lose what it has not synced.

@@ -20,7 +20,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::addresses::subnet;
 use super::container::reclaim;
-use super::identity::{add_host_names, set_home_of_root, set_name_server};
+use super::identity::{add_host_names, copy_groups, set_home_of_root, set_name_server};
 use super::iptables::{Iptables, IptablesError};
 use super::name_server::NameServer;
 use super::node::Node;
@@ -84,6 +84,7 @@ impl Sandbox {
         }
         set_name_server(folder).map_err(SandboxError::io("replace /etc/resolv.conf in the sandbox"))?;
         set_home_of_root(folder).map_err(SandboxError::io("give the nodes a home folder"))?;
+        copy_groups(folder).map_err(SandboxError::io("replace /etc/group in the sandbox"))?;
         let sandbox = Self {
             partitions: Mutex::default(),
             packet_queues: OnceLock::new(),

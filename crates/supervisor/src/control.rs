@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::origin::Origin;
 use crate::subnet::Subnet;
-use crate::{NodeMounts, RunHash, WallClock, sys};
+use crate::{NodeMounts, RunHash, RunPaths, WallClock, sys};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 16;
 
@@ -233,7 +233,8 @@ pub(crate) enum Request {
     Traffic(i32),
     ForgetConnections(HostId),
     OutsideWrites(HostId),
-    SeparateFiles(HostId, Option<PathBuf>),
+    MountLayer(RunPaths),
+    SeparateFiles(HostId),
 }
 
 /// Proof that this is the first process of a supervised run. The errors of its methods are those of the kernel in the
@@ -281,9 +282,18 @@ impl Control {
         self.request(&Request::SetSubnet(subnet))
     }
 
-    /// Creates a mount namespace in which a host has its own `/tmp` and home folder. See [`NodeFiles`](crate::NodeFiles).
-    pub fn separate_files(self, host: HostId, home: Option<PathBuf>) -> io::Result<NodeMounts> {
-        let [namespace, root]: [PathBuf; 2] = self.request(&Request::SeparateFiles(host, home))?;
+    /// Mounts the [`Layer`](crate::Layer) of the run, and returns the mounts for clients.
+    pub fn mount_layer(self, paths: RunPaths) -> io::Result<NodeMounts> {
+        self.request_mounts(&Request::MountLayer(paths))
+    }
+
+    /// Creates a mount namespace in which a host sees that layer, but has its own `/tmp` and home folder.
+    pub fn separate_files(self, host: HostId) -> io::Result<NodeMounts> {
+        self.request_mounts(&Request::SeparateFiles(host))
+    }
+
+    fn request_mounts(self, request: &Request) -> io::Result<NodeMounts> {
+        let [namespace, root]: [PathBuf; 2] = self.request(request)?;
         Ok(NodeMounts { namespace: File::open(namespace)?, root: File::open(root)? })
     }
 

@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use nix::libc;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
+use nix::sys::statvfs::statvfs;
 use nix::unistd::Pid;
 
-use crate::node_files::make_writable;
 use crate::{SupervisorError, sys};
 
 const THIS_THREAD: Pid = Pid::from_raw(0);
@@ -70,13 +70,13 @@ fn pin_to(core: usize) {
 }
 
 /// A view of the files in which those of the machine are read-only, and `/tmp`, `/var/tmp` and `/dev/shm` are empty and
-/// in memory.
+/// in memory. The supervisor and the controller work in it, and the [`Layer`](crate::Layer) of a run lies on top of it.
 #[derive(Clone, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct PrivateFiles {
     /// Files or folders of the machine, each with a path in one of the empty folders at which it is visible.
     pub visible: Vec<(PathBuf, PathBuf)>,
-    /// A folder of the machine that accepts writes. They stay in memory.
-    pub writable: Option<PathBuf>,
+    /// Existing files or folders of the machine that stay visible and writable.
+    pub outputs: Vec<PathBuf>,
 }
 
 impl PrivateFiles {
@@ -104,6 +104,7 @@ impl PrivateFiles {
                 sources.push((source, target));
             }
         }
+        let outputs = Vec::from_iter(self.outputs.iter().map(|path| (path.canonicalize(), open_path(path), path)));
         for folder in TEMPORARY.into_iter().chain(HIDDEN) {
             if Path::new(folder).is_dir() {
                 mount(Some("tmpfs"), folder, Some("tmpfs"), MsFlags::empty(), NOTHING)
@@ -113,17 +114,26 @@ impl PrivateFiles {
         for (source, target) in sources {
             bind_mount(&source, target).map_err(SupervisorError::context(format!("mount {}", target.display())))?;
         }
-        if let Some(folder) = self.writable.as_deref().filter(|folder| !contains_temporary_folder(folder)) {
-            make_writable(folder).map_err(SupervisorError::context(format!("make {} writable", folder.display())))?;
+        for (real_path, source, path) in outputs {
+            let mounted = real_path.and_then(|target| bind_writable(&source?, &target));
+            mounted.map_err(SupervisorError::context(format!("make the output {} writable", path.display())))?;
         }
         show_memory_settings();
         Ok(())
     }
 }
 
-/// Such a folder is either writable already, or as large as `/`.
-fn contains_temporary_folder(folder: &Path) -> bool {
-    TEMPORARY.iter().any(|temporary| Path::new(temporary).starts_with(folder))
+fn bind_writable(source: &File, target: &Path) -> io::Result<()> {
+    bind_mount(source, target)?;
+    Ok(remount(target, MsFlags::empty())?)
+}
+
+/// Sets the flags of one mount, such as `MS_RDONLY`.
+pub(crate) fn remount(target: &Path, flags: MsFlags) -> nix::Result<()> {
+    // A user namespace must keep these. Both calls use the same bits for them.
+    let locked = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
+    let kept = MsFlags::from_bits_truncate(statvfs(target)?.flags().bits()) & locked;
+    mount(NOTHING, target, NOTHING, MsFlags::MS_REMOUNT | MsFlags::MS_BIND | flags | kept, NOTHING)
 }
 
 pub(crate) fn entries_named_in(folder: &Path, text: &str) -> Vec<PathBuf> {
@@ -186,6 +196,7 @@ pub(crate) fn bind_mount(source: &File, target: &Path) -> io::Result<()> {
     if source.metadata()?.is_dir() {
         fs::create_dir_all(target)?;
     } else if !target.exists() {
+        fs::create_dir_all(target.parent().unwrap_or(target))?;
         fs::write(target, "")?;
     }
     mount(Some(&path_of(source)), target, NOTHING, MsFlags::MS_BIND | MsFlags::MS_REC, NOTHING)?;

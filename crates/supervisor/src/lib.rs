@@ -41,7 +41,7 @@ pub use control::{
 pub use engine::{CrashSite, supervise};
 pub use isolation::{Core, PrivateFiles};
 pub use machine::{Machine, check_address_layout};
-pub use node_files::{NodeFiles, NodeMounts};
+pub use node_files::{Layer, NodeFiles, NodeMounts, RunPaths};
 pub use options::Options;
 pub use origin::Origin;
 pub use rejections::Rejections;

@@ -176,14 +176,6 @@ impl Configuration for Maelstrom {
         true
     }
 
-    /// Maelstrom has no sandbox, so programs keep logs and caches in their project.
-    fn writable_folder(&self, plan: &Plan) -> Option<PathBuf> {
-        let program = program(plan).ok()?;
-        let folder = program.parent()?;
-        let repository = folder.ancestors().find(|outer| outer.join(".git").exists());
-        Some(repository.unwrap_or(folder).into())
-    }
-
     /// The defaults are those of Maelstrom, and exercises rely on them.
     fn varies_defaults(&self) -> bool {
         false

@@ -109,9 +109,11 @@ fn a_lock_that_is_released_too_early_is_no_fix() {
     let holds = fs::read_to_string(project.0.path().join("results/latest/holds.log")).unwrap();
     let places = BTreeSet::from_iter(holds.lines().filter_map(|hold| Some(hold.split_once(" in ")?.1)));
     assert_eq!(places.len(), 1, "{holds}");
-    // Without the saved function, threads are held elsewhere.
+    // Without the saved function, threads are held elsewhere, which is not enough for a pass.
     project.build("-DLOCKING=FULL_FIX -s");
-    project.run_variations(&kept, WITH_SAVED_HOLD, 1).expect_printed(0, &["hold 1 of 1 took effect"]);
+    project
+        .run_variations(&kept, WITH_SAVED_HOLD, 1)
+        .expect_printed(2, &["hold 1 of 1 took effect", "a hold at a saved place"]);
     project.expect_only_full_fix_to_pass("LOCKING");
 }
 

@@ -1,5 +1,7 @@
 //! A node looks like a machine, and the machine of the user does not leak into a run in virtual time.
 
+mod layer;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;

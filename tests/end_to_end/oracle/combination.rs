@@ -157,7 +157,8 @@ impl Combination {
                 "compose = 'compose.yaml'".into()
             }
         };
-        let description = format!("name = 'store'\nport = 8000\nready_s = 8\n{deployment}\n{}", self.workload.fields());
+        let head = "name = 'store'\nport = 8000\nready_s = 8\noutputs = ['./oracle']";
+        let description = format!("{head}\n{deployment}\n{}", self.workload.fields());
         fs::write(folder.join("store.toml"), description).unwrap();
     }
 }

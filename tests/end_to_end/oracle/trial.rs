@@ -31,7 +31,7 @@ impl Trial {
     pub(super) fn new(programs: &Path, number: u64) -> Self {
         let folder = programs.join(number.to_string());
         fs::create_dir_all(folder.join("oracle")).unwrap();
-        // Unlike a file, a named pipe is also writable in a read-only volume, and in virtual time.
+        // Unlike a file, a named pipe is also writable in a read-only volume.
         Command::new("mkfifo").arg(folder.join(EVENTS)).finish().expect_code(0);
         Self { folder }
     }

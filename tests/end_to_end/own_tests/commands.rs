@@ -177,6 +177,40 @@ fn a_shared_volume_is_listed_as_not_tested() {
 }
 
 #[test]
+fn a_kept_failure_of_a_suite_without_a_report_needs_its_single_test() {
+    let Some(project) = Project::new("", FOLDER) else { return };
+    project.script("tests/main/serial_driver_load", "tested");
+    let suite =
+        |last: &str| project.script("tests/main/finally_suite", &format!("tested; echo 'test other ... ok'; {last}"));
+    suite("echo 'test refund ... FAILED'; exit 1");
+    let run = project.test_without_faults();
+    let keep = format!("keep {} kept.toml --allow-commands --threads 1 --time-budget 1ms", run.folder().display());
+    project.run(&keep).expect_code(0);
+    let test = "test kept.toml --threads 1 --count 2";
+    suite("echo 'test refund ... ignored'");
+    project.run(test).expect_printed(2, &["the check that found the kept failure did not run"]);
+    for last in ["echo 'test refund ... ok'", "echo '--- PASS: refund (0.1s)'"] {
+        suite(last);
+        project.run(test).expect_code(0);
+    }
+}
+
+#[test]
+fn a_known_failure_does_not_hide_the_next_suite_of_a_shell() {
+    let Some(project) = Project::new("", "") else { return };
+    project.script("load", "tested");
+    project.script("first", "tested; echo 1..2; echo not ok a; echo ok b; false");
+    project.write("known.toml", "known = [{ signature = 'test: *', link = 'x' }]");
+    for (script, exit_code) in [("cd . && ./first", 0), ("./first && ./load", 2), ("set -e; ./first; ./load", 2)] {
+        let tests = format!("[{{ command = ['./load'] }}, {{ command = ['sh', '-c', '{script}'], when = 'finally' }}]");
+        project.write("app.toml", &format!("name = 'app'\nnodes = 1\ncommand = ['./server']\ntest = {tests}"));
+        let search =
+            "test ./app.toml --simulate --nemesis none --time-limit 2s --count 2 --threads 1 --known known.toml";
+        project.run(search).expect_code(exit_code);
+    }
+}
+
+#[test]
 fn a_kept_failure_needs_its_single_test() {
     let Some(project) = Project::new("", FOLDER) else { return };
     project.script("tests/main/serial_driver_load", "tested");

@@ -46,4 +46,5 @@ fn the_last_node_gets_a_request_before_it_is_blamed() {
     fs::write(folder.path().join("files.toml"), DESCRIPTION).unwrap();
     fs::write(folder.path().join("client.py"), CLIENT).unwrap();
     Run::of(&format!("{}/files.toml --nemesis none", folder.path().display())).expect_verdict("valid", 0);
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2, "the files of the clients are gone with the run");
 }

@@ -59,7 +59,7 @@ const WORD_BYTES: usize = size_of::<u64>();
 pub struct OpenedPath {
     /// Absolute, and in UTF-8. Links and `..` are not resolved.
     pub path: PathBuf,
-    /// Whether the process has another root than this one.
+    /// Whether the process does not see the files of this machine.
     pub is_in_container: bool,
 }
 
@@ -181,10 +181,18 @@ impl FileAccess {
             _ => fs::read_link(format!("/proc/{thread}/fd/{folder}")).ok()?,
         };
         let path: PathBuf = start.join(path).components().collect();
-        let identity = |root: &str| fs::metadata(root).ok().map(|root| (root.dev(), root.ino()));
-        let is_in_container = identity(&format!("/proc/{thread}/root"))? != identity("/")?;
+        let is_in_container = is_in_container(thread)?;
         let is_usable = path.is_absolute() && path.to_str().is_some();
         is_usable.then_some(Self { file: OpenedPath { path, is_in_container }, thread, kind })
+    }
+}
+
+/// The private layer of a run also has another root, but it keeps the `/dev` of the machine. `None` if the thread is gone.
+fn is_in_container(thread: Pid) -> Option<bool> {
+    let identity = |path: &str| fs::symlink_metadata(path).ok().map(|folder| (folder.dev(), folder.ino()));
+    match identity(&format!("/proc/{thread}/root/dev")) {
+        Some(devices) => Some(devices != identity("/dev")?),
+        None => fs::metadata(format!("/proc/{thread}/root")).ok().map(|_| true),
     }
 }
 

@@ -105,6 +105,7 @@ impl Description {
         let identity = self.tls_files().and_then(|files| files.identity);
         lines.extend(identity.map(|(_, key)| format!("connect with the TLS key {}", quote(&key.to_string_lossy()))));
         lines.extend(self.passed_names().iter().map(|name| format!("pass your environment variable {name}")));
+        lines.extend(self.outputs.iter().map(|output| format!("let its programs change {}", quote(output))));
         // A plan may have changed them.
         for (role, part) in self.parts() {
             lines.push(format!("for the role {}:", role.name));

@@ -152,6 +152,10 @@ pub struct Description {
     /// that the commands name as `$NAME`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pass_environment: Vec<String>,
+    /// Folders or existing files, relative to the TOML file, in which the writes of servers, clients and test commands outlive the run.
+    /// A missing folder is created. All their other writes outside of the run's folder are discarded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outputs: Vec<String>,
     /// The user that servers and their steps see themselves as [default: root, or the user of the image].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
@@ -342,6 +346,12 @@ impl Description {
     /// The folder of the TOML file, if it was read from one.
     pub(crate) fn folder(&self) -> Option<&Path> {
         self.folder.as_deref()
+    }
+
+    /// The paths of `outputs`.
+    pub(crate) fn output_paths(&self) -> Vec<PathBuf> {
+        let folder = self.folder().unwrap_or(Path::new("."));
+        self.outputs.iter().map(|output| folder.join(output)).collect()
     }
 
     /// The version that `NAME@VERSION` selected, or the default; `None` without `install.versions`.

@@ -29,7 +29,8 @@ pub(crate) struct Program {
     /// Variables of the user, and the paths of the installed programs.
     passed: Vec<(OsString, OsString)>,
     log: PathBuf,
-    namespaces: Vec<Arc<dyn Namespace>>,
+    network: Option<Arc<dyn Namespace>>,
+    files: Option<Arc<dyn Namespace>>,
 }
 
 /// A running program. It is killed when this is dropped, together with everything that it started.
@@ -97,8 +98,9 @@ impl Program {
             environment.push((format!("RASHOMON_ROLE_{}", variable(&role.name)), own.join(" ")));
         }
         let log = config.log.clone();
-        let namespaces = Vec::from_iter(config.namespace.clone());
-        Self { environment, log, namespaces, ..Self::without_cluster(description, tools, argv) }
+        let network = config.namespace.clone();
+        let files = config.files.clone();
+        Self { environment, log, network, files, ..Self::without_cluster(description, tools, argv) }
     }
 
     /// The program with these words, if it needs no node.
@@ -113,13 +115,14 @@ impl Program {
             environment: Vec::new(),
             passed,
             log: PathBuf::new(),
-            namespaces: Vec::new(),
+            network: None,
+            files: None,
         }
     }
 
     /// Lets it see the `/tmp` and the home folder of the assigned node.
     pub(crate) fn with_node_files(mut self, config: &ClientConfig) -> Self {
-        self.namespaces.extend(config.node_files.clone());
+        self.files.clone_from(&config.node_files);
         self
     }
 
@@ -144,7 +147,7 @@ impl Program {
         if let Some(folder) = &self.folder {
             command.current_dir(folder);
         }
-        for namespace in &self.namespaces {
+        for namespace in self.network.iter().chain(&self.files) {
             namespace.apply_to(&mut command);
         }
         command

@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use minijinja::{Value, context};
-use rashomon_command::remove_own_secrets;
+use rashomon_command::{Secrets, remove_own_secrets};
 use rashomon_install::{Installer, Programs};
 use rashomon_plan::SystemError;
 use rashomon_template::fill;
@@ -61,7 +61,7 @@ impl ClientTools {
             let finished =
                 rashomon_command::run(&mut command, deadline).map_err(|error| format!("`{program}`: {error}"))?;
             if finished.status.success() {
-                return Ok(());
+                return reject_secrets(fresh);
             }
             let output = rashomon_command::masked(&(finished.stdout + &finished.stderr)).trim_end().to_owned();
             Err(format!("`{program}` failed: {}\n{output}", finished.status).into())
@@ -92,6 +92,32 @@ impl ClientTools {
             format!("in {field}: {problem}; there are root and build, and a client finds all other values in its environment variables")
         })
     }
+}
+
+/// The cache outlives the results, and masking would damage a program.
+fn reject_secrets(folder: &Path) -> Result<(), SystemError> {
+    let found = file_with_secret(folder).map_err(|error| format!("reading {}: {error}", folder.display()))?;
+    let Some(path) = found else { return Ok(()) };
+    let name = path.strip_prefix(folder).unwrap_or(&path).display();
+    let advice = "let the client read it when it runs, with pass_environment";
+    Err(format!("{name} contains a secret from your environment, which must not be cached: {advice}").into())
+}
+
+fn file_with_secret(folder: &Path) -> io::Result<Option<PathBuf>> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        let path = entry.path();
+        if kind.is_file() && Secrets::of_process().are_in_file(&fs::File::open(&path)?)? {
+            return Ok(Some(path));
+        }
+        if kind.is_dir()
+            && let Some(inner) = file_with_secret(&path)?
+        {
+            return Ok(Some(inner));
+        }
+    }
+    Ok(None)
 }
 
 /// Adds the content of a file, or the names and contents of all files below a folder.

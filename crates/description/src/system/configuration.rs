@@ -1,6 +1,7 @@
 //! The settings, sizes, roles and faults that a description allows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use rashomon_core::NodeId;
 use rashomon_nemesis::{DiskBehavior, Exclusions, FaultKind};
@@ -36,6 +37,10 @@ impl DescribedSystem {
 }
 
 impl Configuration for DescribedSystem {
+    fn outputs(&self) -> Vec<PathBuf> {
+        self.description.output_paths()
+    }
+
     fn settings(&self) -> Vec<Setting> {
         let has_locks = self.workloads.iter().any(|workload| workload.has_leases());
         let locks = if has_locks { LockSettings::declared(self.description.fencing_tokens) } else { Vec::new() };

@@ -29,7 +29,7 @@ const PREFIXES: [(&str, TestPhase); 7] = [
 
 /// Variables with options for test runners. The options of the user follow them, and so take precedence.
 const RUNNER_OPTIONS: [(&str, &str); 2] = [
-    // In virtual time, the project is read-only, and a run that searches the growing results for tests would not repeat.
+    // A run that reads the cache of the user, or searches the growing results for tests, would not repeat.
     (
         "PYTEST_ADDOPTS",
         "-o cache_dir=$RASHOMON_SCRATCH/.pytest_cache --ignore=results --junitxml=$RASHOMON_REPORTS/pytest.xml",

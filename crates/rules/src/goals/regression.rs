@@ -38,7 +38,8 @@ pub(crate) fn kept_check(run: &FinishedRun, properties: &[PropertyResult]) -> Op
     } else {
         return None;
     };
-    Some(Goal::of_run(GoalId::KeptCheck, Required::Always, is_checked).if_missed(signature.as_str()))
+    let advice = if plan.kept_test.is_some() { "; the command must name that test as passed, as with -v" } else { "" };
+    Some(Goal::of_run(GoalId::KeptCheck, Required::Always, is_checked).if_missed(format!("{signature}{advice}")))
 }
 
 fn has_run_assertions(operation: &Operation) -> bool {

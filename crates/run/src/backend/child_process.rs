@@ -14,7 +14,7 @@ use rashomon_verdict::describe::{clip, duration};
 use super::{Backend, Capabilities, CheckedRun, Foreground, Location, RunOutcome, RunRequest, run_in_foreground};
 use crate::plan_file::read_loaded;
 use crate::process::{CapturedOutput, ChildRuns, command, program, receive_plan, with_input};
-use crate::results::{RunFolder, UNMASKED_SECRETS, read_verdict};
+use crate::results::{LateMasking, RunFolder, UNMASKED_SECRETS, read_verdict};
 use crate::{Progress, Systems, system_error, with_new_keys};
 
 /// How much of the messages of a child that has crashed is quoted, in characters.
@@ -93,11 +93,18 @@ impl ChildProcess {
         child.stdout(output.writer()?).stderr(messages.writer()?);
         // Ctrl-C only reaches this process, which then decides what happens to its runs.
         child.process_group(0);
+        // Any other child takes care of that itself, before it enters its sandbox.
+        let masking =
+            if self.children.restart.is_some() { LateMasking::if_program_exists()? } else { LateMasking::default() };
+        masking.watch(folder)?;
         let status = match self.timeout {
             Some(timeout) => self.children.run_within(&mut child, timeout),
             None => self.children.run(&mut child),
         };
         let status = status.context("starting a run")?;
+        if status.success() {
+            masking.cancel();
+        }
 
         let messages = messages.read();
         for warning in messages.lines().filter(|line| line.starts_with(UNMASKED_SECRETS)) {

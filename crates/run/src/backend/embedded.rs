@@ -19,6 +19,7 @@ use super::foreground::control;
 use super::{Backend, Capabilities, Location, RunOutcome, RunRequest, backend};
 use crate::clients::Stop;
 use crate::process::{ChildRuns, Restart, receive};
+use crate::results::LateMasking;
 use crate::virtual_time::control_plan;
 use crate::{Progress, system_error, with_new_keys};
 
@@ -101,7 +102,9 @@ impl Embedded {
     fn run_here(&self, plan: &Plan, request: &RunRequest) -> RunOutcome {
         RunOutcome::in_new_folder(self, plan, request, |folder| {
             let location = Location::At(folder.path().into());
-            let outcome = control(&with_new_keys(plan.clone()), &location, None, Progress::quiet(), never_stop)?;
+            let masking = LateMasking::if_program_exists()?;
+            let outcome =
+                control(&with_new_keys(plan.clone()), &location, None, &masking, Progress::quiet(), never_stop)?;
             let mut run = outcome.into_result().map_err(|error| anyhow!(error.reason))?;
             run.folder = request.keep.accepts(&run.verdict).then(|| folder.clone());
             Ok(run)
@@ -139,7 +142,9 @@ fn run_for_parent(plan: &Plan, folder: OsString) -> Result<()> {
     }
     let inside = already_inside(Restart::is_in_user_namespace()).context("creating a sandbox")?;
     plan.prepare().map_err(|error| system_error(&error))?;
-    print_result(control(plan, &Location::At(folder.into()), Some(&inside), Progress::quiet(), never_stop))
+    // The parent has one, outside of the sandbox.
+    let masking = LateMasking::default();
+    print_result(control(plan, &Location::At(folder.into()), Some(&inside), &masking, Progress::quiet(), never_stop))
 }
 
 /// Signals belong to the program of the user.

@@ -9,6 +9,7 @@ use crate::clients::Stop;
 use crate::phases::run_until;
 use crate::process::ChildRuns;
 use crate::process::interrupt::stop_on_interrupt;
+use crate::results::LateMasking;
 use crate::{Progress, system_error};
 
 /// The result of [`run_in_foreground`].
@@ -25,15 +26,18 @@ pub enum Foreground {
 /// A program is missing, or this machine can't run the plan.
 pub fn run_in_foreground(plan: &Plan, request: &RunRequest, progress: fn() -> Progress) -> Result<Foreground> {
     let outcome = match plan.environment {
-        Environment::Hosts => control(plan, &request.location, None, progress(), stop_on_interrupt)?,
+        Environment::Hosts => {
+            control(plan, &request.location, None, &LateMasking::start()?, progress(), stop_on_interrupt)?
+        }
         Environment::Sandbox => {
             plan.prepare().map_err(|error| system_error(&error))?;
+            let masking = LateMasking::start()?;
             let entered = if plan.images().is_empty() { enter() } else { enter_with_subordinate_ids() };
             match entered.context("creating a sandbox")? {
                 Entered::Finished(code) => return Ok(Foreground::Exit(code)),
                 // The progress line has a thread, so it starts after the sandbox.
                 Entered::Inside(inside) => {
-                    control(plan, &request.location, Some(&inside), progress(), stop_on_interrupt)?
+                    control(plan, &request.location, Some(&inside), &masking, progress(), stop_on_interrupt)?
                 }
             }
         }
@@ -52,12 +56,15 @@ pub(super) fn control(
     plan: &Plan,
     location: &Location,
     inside: Option<&Inside>,
+    masking: &LateMasking,
     progress: Progress,
     listen: fn() -> Result<Stop>,
 ) -> Result<RunOutcome> {
     let folder = location.create(plan)?;
+    masking.watch(&folder)?;
     let runtime = tokio::runtime::Runtime::new().context("starting the controller's threads")?;
     let result = runtime.block_on(async { run_until(plan, &folder, inside, progress, listen()?).await });
+    masking.cancel();
     let result = result.map(|(run, written)| CheckedRun::from(run).with_files(Some(folder.clone()), written));
     Ok(RunOutcome::of(result, Some(folder)))
 }

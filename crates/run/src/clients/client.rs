@@ -40,6 +40,8 @@ pub(crate) struct Nodes {
     pub(crate) namespaces: Vec<Arc<NetNamespace>>,
     /// By node: its files. Empty for hosts of the user.
     pub(crate) files: Vec<MountNamespace>,
+    /// The files of client programs. `None` for hosts of the user.
+    pub(crate) client_files: Option<MountNamespace>,
     /// What all clients share.
     pub(crate) shared: SharedState,
 }
@@ -256,6 +258,7 @@ fn client_config(
         careful,
         access,
         namespace: nodes.namespaces.get(usize::from(assigned_node.0) - 1).map(|namespace| Arc::clone(namespace) as _),
+        files: nodes.client_files.clone().map(|files| Arc::new(files) as _),
         node_files: nodes.files.get(assigned_node.index()).map(|files| Arc::new(files.clone()) as _),
         pause_gate,
         shared: nodes.shared.clone(),

@@ -21,7 +21,7 @@ use super::exits::Exits;
 use super::hosts::{HostDrivers, HostsInjector, access, connect};
 use super::injector::SandboxInjector;
 use super::setup::{CHECK_EVERY, prepare_faults, read_version, run_setup, start_nodes};
-use super::shared_files::share_files;
+use super::shared_files::separate_files;
 use super::shutdown::{OverdueShutdown, terminate};
 
 pub(crate) struct RunningCluster {
@@ -64,6 +64,7 @@ impl RunningCluster {
                 access,
                 namespaces: Vec::new(),
                 files: Vec::new(),
+                client_files: None,
                 shared,
             };
             return Ok(Self { nodes, servers: Servers::Foreign(drivers) });
@@ -76,7 +77,7 @@ impl RunningCluster {
         let (sandbox, new) = Sandbox::build(inside, plan.nodes, folder)?;
         // If the system is a name server itself, it needs the port.
         sandbox.serve_names(|node| plan.system.port(plan, node) != NAME_SERVER.port())?;
-        sandbox.separate_files(|files| share_files(files, plan, folder))?;
+        let client_files = separate_files(&sandbox, plan, folder)?;
         prepare_faults(plan, &sandbox)?;
         let host = |node: NodeId| {
             let data = sandbox.data_folder(node)?;
@@ -103,6 +104,7 @@ impl RunningCluster {
             access,
             namespaces: client_namespaces(plan, &sandbox, inside)?,
             files: sandbox.nodes().filter_map(|node| sandbox.node(node).ok()?.files().cloned()).collect(),
+            client_files: Some(client_files),
             shared: SharedState::default(),
         };
         let exits = Mutex::new(Exits::new(new));

@@ -18,4 +18,5 @@ pub(crate) use cluster::RunningCluster;
 pub(crate) use data_archive::{AgedKeys, DataArchive};
 pub use injector::SandboxInjector;
 pub(crate) use private_files::private_files_remark;
+pub(crate) use shared_files::prepare_files;
 pub(crate) use shutdown::{OverdueShutdown, STOP_DEADLINE};

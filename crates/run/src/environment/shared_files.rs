@@ -1,20 +1,67 @@
-//! The files below `/tmp` and the home folder that all nodes share with the machine in real time.
+//! Which files the programs of a run share with each other, and which ones with the machine.
 
-use std::env;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs};
 
+use anyhow::{Context, Result};
 use rashomon_command::inherited_variables;
+use rashomon_description::provide_python_package;
 use rashomon_install::Installer;
 use rashomon_plan::Plan;
-use rashomon_supervisor::NodeFiles;
+use rashomon_sandbox::{MountNamespace, Sandbox, is_in_virtual_time};
+use rashomon_supervisor::{NodeFiles, RunPaths};
 
 use crate::loaded::FileNames;
 
-/// Shares the project, the results, the cache, and what the plan names. Nodes may use those as common storage.
-pub(super) fn share_files(files: &mut NodeFiles, plan: &Plan, nodes_folder: &Path) {
+/// Keeps the writes of the run away from the machine, except for those to `nodes_folder` and the outputs. Returns the files of clients.
+pub(super) fn separate_files(sandbox: &Sandbox, plan: &Plan, nodes_folder: &Path) -> Result<MountNamespace> {
+    // In virtual time, the machine is already read-only, and the process that has started the supervisor has done this.
+    if !is_in_virtual_time() {
+        prepare_files(plan)?;
+    }
+    let paths = run_paths(plan, nodes_folder);
+    Ok(sandbox.separate_files(paths, |files| share_files(files, plan))?)
+}
+
+/// Creates the files of the machine that must exist before the layer does. Returns the outputs.
+pub(crate) fn prepare_files(plan: &Plan) -> Result<Vec<PathBuf>> {
+    // This writes the package to the cache.
+    provide_python_package(&mut Command::new("python3"));
+    let outputs = plan.system.abilities().configuration.outputs();
+    for output in outputs.iter().filter(|output| !output.exists()) {
+        fs::create_dir_all(output).with_context(|| format!("creating the folder {} of `outputs`", output.display()))?;
+    }
+    Ok(outputs)
+}
+
+/// The layout of a run in real time.
+pub(super) fn node_files(plan: &Plan, nodes_folder: &Path) -> NodeFiles {
+    let mut files = NodeFiles::new(&run_paths(plan, nodes_folder));
+    share_files(&mut files, plan);
+    files
+}
+
+/// It does not look at any file, because that would be a step of a run in virtual time.
+fn run_paths(plan: &Plan, nodes_folder: &Path) -> RunPaths {
+    let mut writable = plan.system.abilities().configuration.outputs();
+    writable.push(nodes_folder.into());
+    if !plan.images().is_empty() {
+        // The controller mounts the layers of the containers there.
+        writable.extend(Installer::new().map(|installer| installer.containers()));
+    }
+    RunPaths {
+        home: env::var_os("HOME").map(PathBuf::from),
+        project: plan.system.saved()["description"]["folder"].as_str().map(PathBuf::from),
+        results: nodes_folder.parent().map(PathBuf::from),
+        writable,
+    }
+}
+
+/// Shares the project, the cache, and what the plan names. Nodes may use those as common storage.
+fn share_files(files: &mut NodeFiles, plan: &Plan) {
     let mut folders = vec![FileNames::of(plan).project().to_owned()];
     folders.extend(env::current_dir());
-    folders.extend(nodes_folder.canonicalize());
     folders.extend(Installer::new().map(|installer| installer.cache().to_owned()));
     for folder in folders {
         files.share(&folder);

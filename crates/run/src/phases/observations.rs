@@ -110,7 +110,7 @@ impl ObservedRun {
     pub(crate) fn add_opened_files(&mut self, opened: &OpenedFiles, run_folder: &Path, started_at: Timestamp) {
         self.loaded = loaded_by(&self.run.plan, opened, run_folder, started_at.into());
         if !self.verdict.failures.is_empty() {
-            self.verdict.remarks.extend(private_files_remark(opened, run_folder));
+            self.verdict.remarks.extend(private_files_remark(&self.run.plan, opened, run_folder));
         }
     }
 

@@ -5,6 +5,7 @@ mod difference;
 mod disk_space;
 mod events_file;
 mod find;
+mod late_masking;
 pub mod no_links;
 mod own_plan;
 mod removed_runs;
@@ -30,6 +31,8 @@ pub use difference::first_different_line;
 pub(crate) use disk_space::{archive, disk_usage};
 pub use events_file::read_events;
 pub use find::{FoundResults, FoundRun, FoundSetting, FoundVerdict, RunState};
+pub(crate) use late_masking::LateMasking;
+pub use late_masking::mask_killed_run;
 pub(crate) use own_plan::is_own_plan;
 
 /// The beginning of a warning that must also reach the user from a run in a child process.

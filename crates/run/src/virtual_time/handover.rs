@@ -18,6 +18,8 @@ pub(super) struct ControllerOutput {
     pub(super) file_error: Option<String>,
     /// The history, if it is one of these files.
     pub(super) unwritten_history: String,
+    /// Whether the initial data that it has built contains a secret. The masked copy is of no use.
+    pub(super) has_secret_in_archive: bool,
 }
 
 /// Replaces the job on standard input, which is a file in memory. Standard output belongs to the user.

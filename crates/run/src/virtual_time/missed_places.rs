@@ -4,7 +4,7 @@ use rashomon_core::{HoldPlace, HoldSites, Rng};
 use rashomon_nemesis::Fault;
 use rashomon_plan::Plan;
 use rashomon_supervisor::{HeldThread, HoldCause};
-use rashomon_verdict::Verdict;
+use rashomon_verdict::{Goal, GoalId, Required, Verdict};
 
 use super::VirtualRun;
 
@@ -31,6 +31,32 @@ pub(super) fn wider_plan(plan: &Plan, run: &VirtualRun) -> Option<Plan> {
         }
     }
     (wider != *plan).then_some(wider)
+}
+
+/// Whether the plan has places in the code, and no thread was held at any. A fix may rightly remove a system call, so those don't count.
+pub(super) fn are_all_missed(plan: &Plan, holds: &[HeldThread]) -> bool {
+    places_in_code(plan).next().is_some() && !is_any_held(plan, holds)
+}
+
+/// Holds at random places may still find the race, but they are too unlikely to hit it for a pass. So some run of the test must
+/// hold a thread at a saved place.
+pub(super) fn goal(plan: &Plan, holds: &[HeldThread], has_missed_places: bool) -> Option<Goal> {
+    let was_held = is_any_held(plan, holds);
+    let advice = "its function was renamed, inlined or stripped; update or remove the place of the hold in the test";
+    let goal = Goal::of_run(GoalId::Observed("a hold at a saved place".into()), Required::Always, was_held);
+    (plan.kept_failure.is_some() && (was_held || has_missed_places)).then(|| goal.if_missed(advice))
+}
+
+fn is_any_held(plan: &Plan, holds: &[HeldThread]) -> bool {
+    places_in_code(plan).any(|saved| holds.iter().any(|hold| is_near(hold, saved)))
+}
+
+fn places_in_code(plan: &Plan) -> impl Iterator<Item = &HoldPlace> {
+    let holds = plan.schedule.entries.iter().filter_map(|entry| match &entry.fault {
+        Fault::Hold(hold) => Some(hold),
+        _ => None,
+    });
+    holds.flat_map(|hold| &hold.options.places).filter(|place| !matches!(place, HoldPlace::Call(_)))
 }
 
 fn is_near(hold: &HeldThread, saved: &HoldPlace) -> bool {

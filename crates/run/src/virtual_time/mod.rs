@@ -26,7 +26,6 @@ use std::ffi::OsStr;
 use std::fs;
 use std::io::Read;
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +39,7 @@ use rashomon_plan::{ClockStart, Plan};
 use rashomon_supervisor::{Ending, HeldThread, HostId, Options, Report, RunHash, SiteCounts, Trace};
 use rashomon_verdict::{Goal, GoalId, Required};
 
+use crate::environment::prepare_files;
 use crate::phases::{ObservedRun, UncheckedRun};
 use crate::process::{ChildRuns, input_file, program_command};
 use crate::results::{RunFolder, no_links, write_bytes};
@@ -79,6 +79,8 @@ pub(crate) struct RunOptions {
     pub(crate) max_holds: Option<usize>,
     /// Whether this run replaces one with more breakpoints, which the verdict must say.
     pub(crate) has_failed_with_probes: bool,
+    /// Whether this run replaces one that has held no thread at the places in the code that its regression test has saved.
+    pub(crate) has_missed_places: bool,
 }
 
 /// A finished run, with its verdict.
@@ -118,7 +120,8 @@ pub(crate) fn simulate(
     let run = simulate_from(&data, children, plan, options, folder)?;
     let Some(wider) = missed_places::wider_plan(plan, &run) else { return Ok(run) };
     remove_run_files(folder);
-    simulate_from(&data, children, &wider, options, folder)
+    let has_missed_places = missed_places::are_all_missed(plan, &run.holds);
+    simulate_from(&data, children, &wider, &RunOptions { has_missed_places, ..options.clone() }, folder)
 }
 
 fn simulate_from(
@@ -130,9 +133,7 @@ fn simulate_from(
 ) -> Result<VirtualRun> {
     let started_at = Timestamp::now();
     let job = supervisor_job(children, &data.effective_plan(plan), Task::Test, options, folder)?;
-    let ended = run_job(children, &Job { archive: data.archive().map(Into::into), ..job });
-    folder.mask_secrets(usize::MAX);
-    let (output, report) = ended?;
+    let (output, report) = run_job(children, &Job { archive: data.archive().map(Into::into), ..job })?;
     // Messages must name the files that the user has.
     let real_folder = folder.path().to_string_lossy().replace(['"', '\\'], "?");
     let observations = output.observations.replace(RUN_FOLDER, &real_folder);
@@ -167,6 +168,7 @@ fn simulate_from(
     };
     observations.observed.rejected_calls = rejected;
     observations.observed.file_sites = report.file_sites.into_iter().map(goal_of_site).collect();
+    observations.observed.programs.goals.extend(missed_places::goal(plan, &holds, options.has_missed_places));
     observations.observed.ignored_options = report.ignored_options;
     observations.observed.unreadable_code = report.unreadable_code;
     if options.max_holds.is_some() {
@@ -323,8 +325,7 @@ fn supervisor_job(
     options: &RunOptions,
     folder: &RunFolder,
 ) -> Result<Job> {
-    // This writes the package to the cache, which is read-only for the run.
-    rashomon_description::provide_python_package(&mut Command::new("python3"));
+    let outputs = prepare_files(plan)?;
     let spin_loops: Result<_, String> = plan.spin_loops.iter().map(|site| site.parse()).collect();
     let spin_loops = spin_loops.map_err(anyhow::Error::msg).context("reading spin_loops of the plan")?;
     let hold_sites = Vec::from_iter(plan.hold_sites());
@@ -352,7 +353,7 @@ fn supervisor_job(
         },
         has_images: !plan.images().is_empty(),
         keeps_data: options.keeps_details,
-        writable_folder: plan.system.abilities().configuration.writable_folder(plan),
+        outputs,
         folder: folder.path().into(),
         archive: None,
     })

@@ -10,6 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use nix::unistd::{Whence, lseek};
+use rashomon_command::Secrets;
 use rashomon_plan::ClockStart;
 use rashomon_sandbox::{Entered, enter_for_supervisor};
 use rashomon_supervisor::{Core, Ending, Options, PrivateFiles};
@@ -18,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::handover::{self, ControllerOutput};
 use super::{CONTROLLER_LOG, OBSERVATIONS_FILE, RUN_FOLDER, code_cache};
 use crate::environment::DataArchive;
-use crate::process::{Restart, command_with_input, receive, with_input};
+use crate::process::{Restart, command_with_input, input_file, receive, with_input};
 
 /// Where the run sees the home folder and the cache of the user.
 const HOME: &str = "/tmp/.rashomon/home";
@@ -55,8 +56,8 @@ pub(super) struct Job {
     pub(super) options: Options,
     pub(super) has_images: bool,
     pub(super) keeps_data: bool,
-    /// See [`PrivateFiles::writable`].
-    pub(super) writable_folder: Option<PathBuf>,
+    /// See [`PrivateFiles::outputs`].
+    pub(super) outputs: Vec<PathBuf>,
     /// Not a `PathBuf`: that can only be serialized if it is UTF-8.
     pub(super) folder: OsString,
     /// The path of the [`DataArchive`] from which the nodes start.
@@ -126,11 +127,13 @@ fn save_files(target: &Path, keeps_data: bool) -> ControllerOutput {
     let copied = copy(Path::new(""), target, &is_wanted);
     let file_error = copied.err().map(|error| format!("copying the files of the run: {error}"));
     let unwritten_history = if target.join(HISTORY).exists() { String::new() } else { take(HISTORY) };
-    ControllerOutput { observations, log, file_error, unwritten_history }
+    let archive = File::open(source.join(DataArchive::FILE));
+    let has_secret_in_archive = archive.is_ok_and(|file| Secrets::of_process().are_in_file(&file).unwrap_or(true));
+    ControllerOutput { observations, log, file_error, unwritten_history, has_secret_in_archive }
 }
 
 fn private_files(job: &Job, current: &Path) -> PrivateFiles {
-    let mut files = PrivateFiles { writable: job.writable_folder.clone(), ..PrivateFiles::default() };
+    let mut files = PrivateFiles { outputs: job.outputs.clone(), ..PrivateFiles::default() };
     let variables =
         env::vars_os().filter(|(name, _)| name != "TMPDIR" && name != "OLDPWD").map(|(_, value)| PathBuf::from(value));
     let paths = variables.chain([current.into(), env::current_exe().unwrap_or_default()]);
@@ -163,11 +166,23 @@ fn copy(folder: &Path, target: &Path, is_wanted: &impl Fn(&Path) -> bool) -> io:
         } else if kind.is_file() && is_wanted(&path) {
             let copy = target.join(&path);
             // A part of a file would look like the whole, and take the space that the verdict needs.
-            copy_with_holes(&File::open(entry.path())?, &File::create(&copy)?)
+            copy_with_holes(&without_secrets(File::open(entry.path())?)?, &File::create(&copy)?)
                 .inspect_err(|_| _ = fs::remove_file(&copy))?;
         }
     }
     Ok(())
+}
+
+/// The file itself, or a masked copy in memory. A secret never reaches the disk, whenever this process is killed.
+fn without_secrets(file: File) -> io::Result<File> {
+    let secrets = Secrets::of_process();
+    if !secrets.are_in_file(&file)? {
+        return Ok(file);
+    }
+    let copy = input_file(&[])?;
+    copy_with_holes(&file, &copy)?;
+    secrets.mask_file(&copy)?;
+    Ok(copy)
 }
 
 /// Logs of servers are often large and mostly empty.

@@ -1,7 +1,7 @@
-//! The mount namespace of a node, with its own `/tmp` and home folder. It outlives the processes of the node.
+//! The mount namespaces in which nodes and clients can't change the files of the machine. They outlive their processes.
 
-use std::env;
 use std::ffi::CString;
+use std::io;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -12,16 +12,17 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns};
 use nix::unistd::{chdir, chroot, fchdir};
 use rashomon_command::Namespace;
-use rashomon_supervisor::{NodeFiles, NodeMounts};
+use rashomon_supervisor::{Control, HostId, Layer, NodeFiles, NodeMounts, RunPaths};
 
 use super::Node;
 use crate::container::path_of;
-use crate::{Sandbox, SandboxError, is_in_virtual_time};
+use crate::identity::REPLACED_FILES;
+use crate::{Sandbox, SandboxError};
 
 /// The folders of sysfs with the network interfaces.
 const INTERFACE_FOLDERS: [&str; 2] = ["class/net", "devices/virtual/net"];
 
-/// The files that the processes and commands of one node see.
+/// The files that the processes and commands of one node see, or all clients.
 #[derive(Clone, Debug)]
 pub struct MountNamespace(Arc<NodeMounts>);
 
@@ -58,31 +59,51 @@ impl Namespace for MountNamespace {
 }
 
 impl Sandbox {
-    /// Gives each node its own `/tmp` and home folder, for all processes that start from now on.
+    /// Covers the files of the machine with a private layer, and gives each node its own `/tmp` and home folder. That applies to all
+    /// processes of nodes that start from now on. Returns the namespace for clients.
     ///
-    /// `share` selects what stays shared, and must include the folder of the sandbox. In virtual time, the supervisor does that.
-    pub fn separate_files(&self, share: impl FnOnce(&mut NodeFiles)) -> Result<(), SandboxError> {
-        let home = env::var_os("HOME").map(PathBuf::from);
-        let mut files = NodeFiles::new(home.as_deref());
-        if !is_in_virtual_time() {
+    /// The folder of the sandbox must be writable. `share` selects what else the nodes share in `/tmp` and the home folder. In
+    /// virtual time, the supervisor does that.
+    pub fn separate_files(
+        &self,
+        mut paths: RunPaths,
+        share: impl FnOnce(&mut NodeFiles),
+    ) -> Result<MountNamespace, SandboxError> {
+        // These are copies in memory, and the controller may replace them again.
+        paths.writable.extend(REPLACED_FILES.map(PathBuf::from));
+        let failed = SandboxError::io("cover the files of this machine with a private layer");
+        let clients = if let Some(control) = Control::current() {
+            let clients = control.mount_layer(paths).map_err(failed)?;
+            // The sandbox creates the hosts of the nodes first, so they have the same numbers.
+            self.set_node_files(|node| control.separate_files(HostId(node.id().0)))?;
+            clients
+        } else {
+            let mut files = NodeFiles::new(&paths);
             share(&mut files);
-        }
+            let mounted = Layer::mount(files).and_then(|layer| Ok((layer.client_mounts()?, layer)));
+            let (clients, layer) = mounted.map_err(failed)?;
+            self.set_node_files(|node| node.namespace().inside(|| mount_node(&layer)))?;
+            clients
+        };
+        Ok(MountNamespace(Arc::new(clients)))
+    }
+
+    fn set_node_files(&self, mount: impl Fn(&Node) -> io::Result<NodeMounts>) -> Result<(), SandboxError> {
         for id in self.nodes() {
             let node = self.node(id)?;
-            let mounts = match node.namespace().host {
-                Some(host) => host.control.separate_files(host.id, home.clone()),
-                None => node.namespace().inside(|| {
-                    let mounts = files.mount()?;
-                    // The kernel rejects this if parts of the machine's /sys are hidden. Few servers need it.
-                    let _ = show_own_interfaces();
-                    Ok(mounts)
-                }),
-            };
-            let mounts = mounts.map_err(SandboxError::io(format!("give {id} its own /tmp and home folder")))?;
+            let mounts = mount(node).map_err(SandboxError::io(format!("give {id} its own /tmp and home folder")))?;
             node.shared.files.get_or_init(|| MountNamespace(Arc::new(mounts)));
         }
         Ok(())
     }
+}
+
+/// The thread must be in the network namespace of the node.
+fn mount_node(layer: &Layer) -> io::Result<NodeMounts> {
+    let mounts = layer.mount_node()?;
+    // The kernel rejects this if parts of the machine's /sys are hidden. Few servers need it.
+    let _ = show_own_interfaces();
+    Ok(mounts)
 }
 
 impl Node {

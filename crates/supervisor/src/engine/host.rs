@@ -5,7 +5,6 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
-use std::path::Path;
 use std::time::Duration;
 
 use nix::sched::{CloneFlags, unshare};
@@ -18,7 +17,7 @@ use super::clock::after;
 use super::file_operations::AwaitedOperations;
 use super::holds::Holds;
 use super::interfaces::Interfaces;
-use crate::{Breakpoint, HostId, NodeFiles, NodeMounts, WallClock};
+use crate::{Breakpoint, HostId, Layer, NodeMounts, WallClock};
 
 /// The abstract name of [`Host::listener`].
 pub(super) const LISTENER_NAME: &[u8] = b"rashomon-supervisor";
@@ -76,13 +75,10 @@ impl Host {
         })
     }
 
-    /// The supervisor does this for the first process, since the steps depend on the files of the user.
-    pub(super) fn create_mounts(&self, home: Option<&Path>) -> io::Result<NodeMounts> {
+    pub(super) fn create_mounts(&self, layer: &Layer) -> io::Result<NodeMounts> {
         let Self { interfaces, address, .. } = self;
-        let mut files = NodeFiles::new(home);
-        files.share_entries_of_tmp()?;
         let create = || {
-            let mounts = files.mount()?;
+            let mounts = layer.mount_node()?;
             if let Some(address) = address {
                 interfaces.show_in_sysfs(*address)?;
             }

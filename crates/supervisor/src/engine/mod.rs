@@ -69,6 +69,8 @@ struct Supervisor {
     clock: Clock,
     random: Random,
     hosts: Vec<Host>,
+    /// The files of clients and nodes, once the first process has asked for them.
+    layer: Option<crate::Layer>,
     network: Network,
     /// The process of the command. It may use [`Control`](crate::Control), and the run ends with it.
     first: Pid,
@@ -163,6 +165,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         clock,
         random: Random::new(options.seed),
         hosts: vec![host],
+        layer: None,
         network,
         first,
         processes: BTreeMap::new(),

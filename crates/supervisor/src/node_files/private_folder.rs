@@ -9,22 +9,22 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use nix::mount::{MsFlags, mount};
-use nix::sys::statvfs::statvfs;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
-use crate::isolation::{NOTHING, bind_mount, open_path, path_of};
+use crate::isolation::{NOTHING, bind_mount, open_path, path_of, remount};
 
-/// Programs expect that they can add files to these folders in a home folder.
-pub(super) const USER_FOLDERS: [&str; 5] = [".cache", ".config", ".local", ".local/share", ".local/state"];
 /// Only root may use the first option, which allows to rename existing folders.
 const OVERLAY_OPTIONS: [&str; 2] = ["redirect_dir=on", "userxattr"];
 /// The index of the mount point in a line of proc_pid_mountinfo(5).
 const MOUNT_POINT_FIELD: usize = 4;
 
+/// All paths are those of the machine.
 pub(super) struct PrivateFolder<'a> {
     path: &'a Path,
     /// The caller mounts these.
-    shared: &'a BTreeSet<PathBuf>,
+    skipped: &'a BTreeSet<PathBuf>,
+    /// The folders that must accept new files.
+    expected: &'a BTreeSet<PathBuf>,
     mount_points: &'a BTreeSet<PathBuf>,
     /// A hidden tmpfs with all changes.
     memory: File,
@@ -34,108 +34,136 @@ pub(super) struct PrivateFolder<'a> {
 impl<'a> PrivateFolder<'a> {
     pub(super) fn mount(
         path: &'a Path,
-        original: &File,
-        shared: &'a BTreeSet<PathBuf>,
+        skipped: &'a BTreeSet<PathBuf>,
+        expected: &'a BTreeSet<PathBuf>,
         mount_points: &'a BTreeSet<PathBuf>,
     ) -> io::Result<()> {
-        mount(Some("tmpfs"), path, Some("tmpfs"), MsFlags::empty(), NOTHING)?;
-        let mut folder = Self { path, shared, mount_points, memory: open_path(path)?, folders_in_memory: 0 };
-        let original = path_of(original);
-        let mut entries = fs::read_dir(&original)?.flatten();
-        if entries.all(|entry| shared.contains(&path.join(entry.file_name()))) {
-            return folder.rebuild(&original, path);
+        mount(Some("tmpfs"), &staged(path), Some("tmpfs"), MsFlags::empty(), NOTHING)?;
+        let memory = open_path(&staged(path))?;
+        let mut folder = Self { path, skipped, expected, mount_points, memory, folders_in_memory: 0 };
+        if fs::read_dir(path)?.flatten().all(|entry| skipped.contains(&entry.path())) {
+            return folder.rebuild(path);
         }
-        folder.cover(&original, path)
+        folder.cover(path)
     }
 
-    fn cover(&mut self, original: &Path, target: &Path) -> io::Result<()> {
-        if self.shared.contains(target) {
-            return Ok(());
+    fn cover(&mut self, path: &Path) -> io::Result<()> {
+        if !path.is_dir() {
+            return bind_read_only(path);
         }
-        if !original.is_dir() {
-            return bind_read_only(original, target);
-        }
-        let mounts = self.outermost_mounts_below(target);
-        if self.mount_overlay(original, target).is_ok() {
-            // An overlay does not show them.
-            for path in mounts {
-                // The mount may belong to another user.
-                let _ = self.cover(&original.join(path), &target.join(path));
+        let mounts = self.outermost_mounts_below(path);
+        if self.mount_overlay(path).is_err() {
+            if self.is_worth_rebuilding(path, !mounts.is_empty()) && self.rebuild(path).is_ok() {
+                return Ok(());
             }
-            return Ok(());
+            bind_read_only(path)?;
         }
-        let is_user_folder = USER_FOLDERS.iter().any(|name| self.path.join(name) == target);
-        if target == self.path || is_user_folder || !mounts.is_empty() {
-            return self.rebuild(original, target);
+        // An overlay does not show them, and a read-only mount does not protect them.
+        for inner in mounts {
+            // The mount may belong to another user.
+            let _ = self.cover(inner);
         }
-        bind_read_only(original, target)
+        Ok(())
     }
 
-    /// The paths are relative to the folder.
+    /// It takes one mount for each entry, which is too slow for folders such as `/etc`.
+    fn is_worth_rebuilding(&self, folder: &Path, has_mounts: bool) -> bool {
+        let leads_to_expected = self.expected.iter().any(|expected| expected.starts_with(folder));
+        let is_in_expected = self.expected.iter().any(|expected| folder.starts_with(expected));
+        folder == self.path || leads_to_expected || (has_mounts && is_in_expected)
+    }
+
     fn outermost_mounts_below(&self, folder: &Path) -> Vec<&'a Path> {
-        let is_shared = |path: &Path| {
-            path.ancestors().take_while(|outer| *outer != folder).any(|outer| self.shared.contains(outer))
-        };
-        let points = self.mount_points.iter().filter(|path| *path != folder && !is_shared(path));
-        let mut paths = Vec::from_iter(points.filter_map(|path| path.strip_prefix(folder).ok()));
+        let points = self.mount_points.iter().map(PathBuf::as_path);
+        let mut paths = Vec::from_iter(points.filter(|path| self.is_below(folder, path)));
         paths.dedup_by(|inner, outer| inner.starts_with(outer));
         paths
     }
 
-    fn mount_overlay(&mut self, original: &Path, target: &Path) -> io::Result<()> {
+    /// False for the folder itself, and for what the caller mounts.
+    fn is_below(&self, folder: &Path, path: &Path) -> bool {
+        let mut between = path.ancestors().take_while(|outer| *outer != folder);
+        path != folder && path.starts_with(folder) && !between.any(|outer| self.skipped.contains(outer))
+    }
+
+    fn mount_overlay(&mut self, path: &Path) -> io::Result<()> {
+        let changes = self.new_folder_like(path)?;
+        self.add_expected_folders(path, &path_of(&changes))?;
         // The paths may contain the separators of the options.
-        let folders = [File::open(original)?, self.new_folder_like(original)?, self.new_folder_like(original)?];
+        let folders = [open_path(path)?, changes, self.new_folder_like(path)?];
         let [lower, upper, work] = folders.each_ref().map(|folder| path_of(folder).display().to_string());
         let mount_with = |option| {
             // Without `xino`, the inode number of a folder would depend on the caches of the kernel.
             let options = format!("lowerdir={lower},upperdir={upper},workdir={work},xino=on,{option}");
-            mount(Some("overlay"), target, Some("overlay"), MsFlags::empty(), Some(options.as_str()))
+            mount(Some("overlay"), &staged(path), Some("overlay"), MsFlags::empty(), Some(options.as_str()))
         };
         let [for_root, for_all] = OVERLAY_OPTIONS;
         Ok(mount_with(for_root).or_else(|_| mount_with(for_all))?)
     }
 
-    fn rebuild(&mut self, original: &Path, target: &Path) -> io::Result<()> {
-        let names = BTreeSet::from_iter(fs::read_dir(original)?.flatten().map(|entry| entry.file_name()));
-        bind_mount(&self.new_folder_like(original)?, target)?;
-        for name in names {
-            // It may be gone by now, or belong to another user.
-            let _ = self.add_entry(&original.join(&name), &target.join(&name));
+    /// Before a write, overlayfs copies the folders above the file. In a user namespace, it can't copy those of other users, such
+    /// as `/var/tmp`.
+    fn add_expected_folders(&self, folder: &Path, changes: &Path) -> io::Result<()> {
+        let outer_folders = self.expected.iter().flat_map(|expected| expected.ancestors());
+        for original in BTreeSet::from_iter(outer_folders.filter(|path| self.is_below(folder, path))) {
+            let relative = original.strip_prefix(folder).map_err(io::Error::other)?;
+            create_folder_like(original, &changes.join(relative))?;
         }
         Ok(())
     }
 
-    fn add_entry(&mut self, original: &Path, target: &Path) -> io::Result<()> {
-        if let Ok(link) = fs::read_link(original) {
-            return symlink(link, target);
+    fn rebuild(&mut self, folder: &Path) -> io::Result<()> {
+        let entries = BTreeSet::from_iter(fs::read_dir(folder)?.flatten().map(|entry| entry.path()));
+        bind_mount(&self.new_folder_like(folder)?, &staged(folder))?;
+        for entry in entries {
+            // It may be gone by now, or belong to another user.
+            let _ = self.add_entry(&entry);
         }
-        if original.is_dir() {
-            fs::create_dir(target)?;
+        Ok(())
+    }
+
+    fn add_entry(&mut self, path: &Path) -> io::Result<()> {
+        if let Ok(link) = fs::read_link(path) {
+            return symlink(link, staged(path));
         }
-        self.cover(original, target)
+        if path.is_dir() {
+            fs::create_dir(staged(path))?;
+        }
+        if self.skipped.contains(path) { Ok(()) } else { self.cover(path) }
     }
 
     fn new_folder_like(&mut self, original: &Path) -> io::Result<File> {
         self.folders_in_memory += 1;
         let path = path_of(&self.memory).join(self.folders_in_memory.to_string());
-        fs::create_dir(&path)?;
-        fs::set_permissions(&path, original.metadata()?.permissions())?;
+        create_folder_like(original, &path)?;
         open_path(&path)
     }
 }
 
-fn bind_read_only(original: &Path, target: &Path) -> io::Result<()> {
-    bind_mount(&open_path(original)?, target)?;
-    // A user namespace must keep these. Both calls use the same bits for them.
-    let locked = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
-    let kept = MsFlags::from_bits_truncate(statvfs(target)?.flags().bits()) & locked;
-    Ok(mount(NOTHING, target, NOTHING, MsFlags::MS_REMOUNT | MsFlags::MS_BIND | MsFlags::MS_RDONLY | kept, NOTHING)?)
+fn create_folder_like(original: &Path, path: &Path) -> io::Result<()> {
+    fs::create_dir(path)?;
+    fs::set_permissions(path, original.metadata()?.permissions())
 }
 
-/// Those in the namespace of this thread.
+/// The path in the tree that is mounted on top of the root of this thread. Unlike `/`, `/..` leads to the topmost mount.
+pub(super) fn staged(path: &Path) -> PathBuf {
+    Path::new("/..").join(path.strip_prefix("/").unwrap_or(path))
+}
+
+/// Shows a file or folder of the machine in the new tree. The mounts below it stay writable.
+pub(super) fn bind_read_only(path: &Path) -> io::Result<()> {
+    let target = staged(path);
+    bind_mount(&open_path(path)?, &target)?;
+    // A writable mount must not stay, for example one of a file system that does not respond.
+    let protected = remount(&target, MsFlags::MS_RDONLY).inspect_err(|_| _ = umount2(&target, MntFlags::MNT_DETACH));
+    Ok(protected?)
+}
+
+/// Those in the namespace of this thread. Automounts are left out, because a look at one may wait for a server.
 pub(super) fn mount_points() -> io::Result<BTreeSet<PathBuf>> {
     let table = fs::read("/proc/thread-self/mountinfo")?;
     let table = String::from_utf8_lossy(&table);
-    let paths = table.lines().filter_map(|line| line.split(' ').nth(MOUNT_POINT_FIELD));
+    let lines = table.lines().filter(|line| !line.contains(" - autofs "));
+    let paths = lines.filter_map(|line| line.split(' ').nth(MOUNT_POINT_FIELD));
     Ok(paths.map(|path| path.replace(r"\040", " ").replace(r"\134", r"\").into()).collect())
 }

@@ -33,6 +33,8 @@ const CODES_OF_SHELL: [i32; 2] = [126, 127];
 const CODES_OF_PYTEST: [i32; 4] = [2, 3, 4, 5];
 /// With these options, a runner starts no test after a failure. Those that run in parallel may still pass after it.
 const FAIL_FAST_OPTIONS: [&str; 5] = ["-failfast", "-test.failfast", "--failfast", "--fail-fast", "--bail"];
+/// These commands of a shell only prepare the next one.
+const SHELL_SETUP: [&str; 5] = ["cd", "export", "set", "source", "."];
 /// The name of the error for an unknown system call, and its text in C and Go.
 const MISSING_CALL_ERRORS: [&str; 3] = ["ENOSYS", "Function not implemented", "function not implemented"];
 const NO_EVIDENCE: &str = "it tested nothing: no connection to a node, test report or assertion was observed";
@@ -158,7 +160,7 @@ impl Execution {
         let fails_fast = words.any(|word| word.rsplit('=').next().is_some_and(|end| FAIL_FAST_OPTIONS.contains(&end)));
         // pytest always reports an early end.
         let has_continued = (self.report.has_continued && !fails_fast) || is_pytest(test);
-        self.report.has_ended_early || (self.has_failed() && !has_continued)
+        self.report.has_ended_early || (self.has_failed() && (!has_continued || is_chain(&test.argv)))
     }
 
     fn has_evidence(&self) -> bool {
@@ -222,6 +224,23 @@ impl Execution {
     pub(super) fn has_code(&self, codes: &[i32]) -> bool {
         matches!(self.ending, Ending::Exited(status) if status.code().is_some_and(|code| codes.contains(&code)))
     }
+}
+
+/// Whether a shell runs several programs, and stops at the first that fails. A report then says nothing about the later ones.
+fn is_chain(argv: &[String]) -> bool {
+    let mut words = argv.iter().flat_map(|argument| argument.split([' ', ';', '\n']));
+    let mut previous = "";
+    let stops_at_errors = words.any(|word| {
+        let is_for_shell = previous == "set" || previous.ends_with("sh");
+        previous = word;
+        is_for_shell && word.starts_with('-') && !word.starts_with("--") && word.contains('e')
+    });
+    let separators: &[char] = if stops_at_errors { &[';', '\n'] } else { &[] };
+    argv.iter().any(|script| {
+        let commands = script.split("&&").flat_map(|part| part.split(separators));
+        let programs = commands.filter_map(|command| command.split_whitespace().next());
+        programs.filter(|program| !SHELL_SETUP.contains(program)).count() > 1
+    })
 }
 
 fn is_pytest(test: &TestCommand) -> bool {

@@ -11,6 +11,7 @@ use rashomon_verdict::{Gap, Goal, GoalId, Property, PropertyKind, Required, Sign
 
 use super::execution::{Execution, MAX_LINE_CHARS};
 use super::failure::{Failure, FailureCause};
+use super::report::BAIL_OUT;
 
 const METHOD: &str = "exit status";
 /// For each command. More probably have a random value in their names.
@@ -60,7 +61,7 @@ struct CommandResult {
 }
 
 struct Finding {
-    /// The [name](single_test_name) of the test, if a report lists it.
+    /// The [name](single_test_name) of the test, if the command has named it.
     single_test: Option<String>,
     at: Option<Time>,
     cause: FailureCause,
@@ -226,7 +227,7 @@ impl TestResults {
 
     /// A regression test must not pass because its suite has skipped or lost the [test that had failed](rashomon_plan::Plan::kept_test).
     pub(super) fn note_kept_test(&mut self, test: &TestCommand, execution: &Execution, kept: &str) {
-        if execution.report.passed.iter().any(|name| single_test_name(test, name) == kept) {
+        if kept.strip_prefix(&single_test_name(test, "")).is_some_and(|name| execution.report.shows_pass_of(name)) {
             self.single_tests.entry(kept.into()).or_insert(true);
         }
     }
@@ -347,8 +348,8 @@ impl Finding {
         let explanation = format!(
             "`{name}` failed {when}. It contacted {nodes}. clients.log has its output, which ends with:{quote}"
         );
-        let listed = failure.test.as_ref().filter(|name| execution.report.listed_failures.contains(*name));
-        let single_test = listed.map(|name| single_test_name(test, name));
+        let named = failure.test.as_ref().filter(|name| *name != BAIL_OUT);
+        let single_test = named.map(|name| single_test_name(test, name));
         Self {
             single_test,
             at: execution.ended_at,
@@ -372,7 +373,8 @@ impl CommandResult {
 
     /// Some run must get to the end of a check. Otherwise a known failure would hide the tests after it.
     fn completeness(&self, name: &str) -> Option<Goal> {
-        let early_end = "it may have stopped at its failure; let it report a passed test after the failed one";
+        let early_end = "it may have stopped at its failure; let it report a passed test after the failed one, \
+                         and give each suite its own [[test]]";
         let reason = self.doubt.as_deref().or(self.may_have_ended_early.then_some(early_end));
         let goal = Goal::of_run(GoalId::Check(format!("`{name}`")), Required::InSearch, reason.is_none());
         let was_due = self.is_check && (self.executions > 0 || reason.is_some());

@@ -4,7 +4,7 @@ use std::path::{Component, Path};
 use std::time::SystemTime;
 
 use anyhow::{Result, bail};
-use rashomon_command::{OpenedFiles, STARTED_MARKER};
+use rashomon_command::{OpenedFiles, STARTED_MARKER, masked};
 use rashomon_core::NodeId;
 use rashomon_description::SDK_FOLDER;
 use rashomon_plan::{DataReuse, InitialData, Plan};
@@ -72,6 +72,9 @@ fn built_by(plan: &Plan, output: &ControllerOutput, report: &Report, folder: &Ru
     if let Some(error) = &output.file_error {
         bail!("{error}");
     }
+    if output.has_secret_in_archive {
+        return Ok(unusable("a server has stored a secret from your environment in its data folder"));
+    }
     if report.opened.is_incomplete {
         return Ok(unusable("the nodes have opened too many files to notice when their programs change"));
     }
@@ -87,7 +90,7 @@ fn built_by(plan: &Plan, output: &ControllerOutput, report: &Report, folder: &Ru
 }
 
 fn unusable(reason: &str) -> Built {
-    Built::Unusable { reason: printable(reason).to_string() }
+    Built::Unusable { reason: printable(&masked(reason)).to_string() }
 }
 
 /// Such a file would be missing in the runs that start from the archive, which may look like a loss of data.

@@ -16,7 +16,7 @@ use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait
 use crate::control::Request;
 use crate::engine::file_operations::AwaitedOperations;
 use crate::engine::host::Host;
-use crate::{Breakpoint, DiskRequest, HostId, HostStatus, NodeMounts, sys};
+use crate::{Breakpoint, DiskRequest, HostId, HostStatus, Layer, NodeFiles, NodeMounts, RunPaths, sys};
 
 /// The descriptors for the namespaces of hosts start here, far above the inherited ones.
 const NAMESPACE_DESCRIPTORS: i32 = 700;
@@ -88,7 +88,8 @@ impl Supervisor {
                 self.network.assign_address(host, address);
                 response.send(self.show_address(host, address))
             }
-            Request::SeparateFiles(host, home) => response.send(self.separate_files(host, home.as_deref())),
+            Request::MountLayer(paths) => response.send(self.mount_layer(&paths)),
+            Request::SeparateFiles(host) => response.send(self.separate_files(host)),
             Request::Status(host) => response.send(Ok(self.status(host))),
             Request::NextExit(child) => self.next_exit(Pid::from_raw(child), response),
             Request::Signal(host, signal) => response.send(Ok(self.signal_host(host, signal))),
@@ -160,8 +161,22 @@ impl Supervisor {
         Ok((id, path))
     }
 
-    fn separate_files(&mut self, host: HostId, home: Option<&Path>) -> io::Result<[PathBuf; 2]> {
-        let mounts = self.host(host).create_mounts(home)?;
+    /// The supervisor does this for the first process, since the steps depend on the files of the user.
+    fn mount_layer(&mut self, paths: &RunPaths) -> io::Result<[PathBuf; 2]> {
+        let mut files = NodeFiles::new(paths);
+        files.share_entries_of_tmp()?;
+        let mounts = self.layer.insert(Layer::mount(files)?).client_mounts()?;
+        self.keep_mounts(HostId::FIRST, &mounts)
+    }
+
+    fn separate_files(&mut self, host: HostId) -> io::Result<[PathBuf; 2]> {
+        let layer = self.layer.as_ref().ok_or(Errno::EINVAL)?;
+        let mounts = self.host(host).create_mounts(layer)?;
+        self.keep_mounts(host, &mounts)
+    }
+
+    /// Returns the paths at which the first process can open the namespace and the root.
+    fn keep_mounts(&mut self, host: HostId, mounts: &NodeMounts) -> io::Result<[PathBuf; 2]> {
         let (namespace, namespace_path) = with_fixed_path(&mounts.namespace)?;
         let (root, root_path) = with_fixed_path(&mounts.root)?;
         self.host_mut(host).mounts = Some(NodeMounts { namespace, root });

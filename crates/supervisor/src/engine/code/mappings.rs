@@ -50,7 +50,9 @@ impl CodeMapping {
         let path = Path::new(&root).join(below_root);
         let file = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path).ok()?;
         let status = file.metadata().ok()?;
-        (status.is_file() && status.ino() == self.inode).then_some(file)
+        // An overlay uses the high bits for its own purposes, and older kernels list the mapping without them.
+        let is_same_file = status.ino() as u32 == self.inode as u32;
+        (status.is_file() && is_same_file).then_some(file)
     }
 
     /// `None` if that part of the file is not in this mapping.

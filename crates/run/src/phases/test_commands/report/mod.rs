@@ -15,6 +15,8 @@ use rashomon_history::shortened;
 use crate::results::no_links;
 
 const MAX_NAME_CHARS: usize = 200;
+/// The name of the failure for the line `Bail out!` of TAP. No test has it.
+pub(super) const BAIL_OUT: &str = "Bail out";
 
 #[derive(Clone, Default, Debug)]
 pub(super) struct TestReport {
@@ -25,8 +27,8 @@ pub(super) struct TestReport {
     pub(super) has_ended_early: bool,
     /// Whether a failure did not stop the runner: a test has passed after it, or the announced tests have all run.
     pub(super) has_continued: bool,
-    /// The failed tests that would be in `passed` after a fix. Headings only name failures.
-    pub(super) listed_failures: BTreeSet<String>,
+    /// The tests that the verbose output of a runner names as passed. Unlike a report, that is no evidence.
+    passed_in_output: BTreeSet<String>,
     /// Whether the runner also reports results from its cache as passed, as Go does.
     may_be_cached: bool,
     /// By the name of the test.
@@ -55,7 +57,7 @@ impl TestReport {
         report.add_tap(output);
         report.add_go_events(output);
         report.add_skipped_unittests(output);
-        report.listed_failures = report.failures.keys().cloned().collect();
+        report.passed_in_output = output::passed_tests(output).map(test_name).collect();
         report.add_bail_out(output);
         if has_failed || !report.failures.is_empty() {
             report.has_ended_early |= output.lines().any(output::is_abort_notice);
@@ -74,6 +76,13 @@ impl TestReport {
         let has_passed =
             !self.passed.is_empty() && self.skipped.is_empty() && self.failures.is_empty() && !self.may_be_cached;
         has_passed || self.failures.values().any(|failure| failure.is_assertion)
+    }
+
+    /// Whether the report or the output names this test as passed.
+    pub(super) fn shows_pass_of(&self, test: &str) -> bool {
+        // unittest only names a subtest if it fails, as in `test_a (tests.T.test_a) (size=1)`.
+        let without_subtest = test.split_inclusive(')').next().unwrap_or(test);
+        self.passed.contains(test) || [test, without_subtest].iter().any(|name| self.passed_in_output.contains(*name))
     }
 
     pub(super) fn has_skipped_all(&self) -> bool {

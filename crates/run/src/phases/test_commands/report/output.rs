@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rashomon_crash::normalize;
 use serde::Deserialize;
 
-use super::{TestFailure, TestReport, UniqueNames, is_other_exception};
+use super::{BAIL_OUT, TestFailure, TestReport, UniqueNames, is_other_exception};
 
 /// The length of the line of `=` above each failure of unittest.
 const UNITTEST_RULE_CHARS: usize = 70;
@@ -60,7 +60,7 @@ impl TestReport {
     pub(super) fn add_bail_out(&mut self, output: &str) {
         if let Some(reason) = output.lines().find_map(|line| line.strip_prefix("Bail out!")) {
             self.has_ended_early = true;
-            self.add_failure("Bail out", TestFailure::new(reason.trim(), false));
+            self.add_failure(BAIL_OUT, TestFailure::new(reason.trim(), false));
         }
     }
 
@@ -153,6 +153,21 @@ pub(super) fn is_abort_notice(line: &str) -> bool {
     let event = serde_json::from_str::<GoEvent>(line).ok();
     let line = event.as_ref().map_or(line, |event| event.output.as_str());
     line.contains("! stopping after ") || line.starts_with("panic: ")
+}
+
+/// For the output of Cargo, `go test -v`, `unittest -v`, and TAP without a plan.
+pub(super) fn passed_tests(output: &str) -> impl Iterator<Item = &str> {
+    let previous_lines = std::iter::once("").chain(output.lines());
+    output.lines().zip(previous_lines).flat_map(|(line, previous)| {
+        let line = line.trim();
+        let of_go = line.strip_prefix("--- PASS: ").and_then(|rest| rest.split(' ').next());
+        let of_tap = tap_result(line).filter(|(has_passed, rest)| *has_passed && !rest.contains(" # "));
+        let title = line.strip_suffix(" ... ok");
+        let of_cargo = title.and_then(|title| title.strip_prefix("test ")?.split(' ').next());
+        // If a test has a docstring, unittest prints the result after that, in the next line.
+        let documented = title.and(Some(previous)).filter(|previous| previous.ends_with(')'));
+        [of_go, of_tap.map(|(_, rest)| tap_name(rest)), of_cargo, title, documented].into_iter().flatten()
+    })
 }
 
 /// For the default output of Cargo and unittest, and that of `go test -v`.
