@@ -74,7 +74,7 @@ fn a_client_that_can_not_work_ends_the_run_with_the_reason() {
     let exits = client("[\"sh\", \"-c\", \"echo no module named kv >&2; exit 1\"]");
     exits
         .expect_error(255, &["exited (exit status: 1) before it read the call", "clients.log", "| no module named kv"]);
-    client("[\"echo\", \"connected\"]").expect_error(255, &["invalid-response", "connected"]);
+    client("[\"echo\", \"connected\"]").expect_error(255, &["client-error", "connected"]);
     let build =
         test(folder.path(), "protocol = \"process\"\nclient = [\"x\"]\nbuild = \"echo no compiler >&2; exit 2\"");
     build.expect_error(255, &["no compiler", "building probe failed", "exit status: 2"]);

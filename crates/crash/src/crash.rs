@@ -82,13 +82,6 @@ impl Crash {
         ["assertionerror", "assertion "].iter().any(|text| error.contains(text))
     }
 
-    /// Whether the runtime of Go has ended the process, for a nil pointer or the like. No program gives up that way.
-    #[must_use]
-    pub fn is_runtime_error(&self) -> bool {
-        // Other runtimes print the same trace for an exception that the process survives.
-        self.has_trace && self.cause.starts_with("panic: runtime error: ")
-    }
-
     /// Whether the process logged this line as a part of its crash.
     #[must_use]
     pub fn includes(&self, line: &str) -> bool {

@@ -60,6 +60,15 @@ pub fn mentions_timeout(text: &str) -> bool {
     ["timeout", "time-out", "timed out"].iter().any(|error| text.contains(error))
 }
 
+/// Whether the text says that a connection has failed. Unlike a timeout or an early end of a file, that can't come from a disk.
+#[must_use]
+pub fn mentions_unreachable_peer(text: &str) -> bool {
+    let text = text.to_lowercase().replace(' ', "");
+    let errors =
+        ["connectionrefused", "econnrefused", "connectionreset", "econnreset", "noroutetohost", "isunreachable"];
+    errors.iter().any(|error| text.contains(error))
+}
+
 /// Whether the text says that the other side has closed a connection.
 #[must_use]
 pub fn mentions_closed_connection(text: &str) -> bool {

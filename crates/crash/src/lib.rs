@@ -21,7 +21,9 @@ pub use crash::Crash;
 pub use error_line::Severity;
 pub use exit::Exit;
 pub use forking_server::last_exception_of_forking_server;
-pub use io_error::{mentions_closed_connection, mentions_io_error, mentions_timeout, quotes_io_error};
+pub use io_error::{
+    mentions_closed_connection, mentions_io_error, mentions_timeout, mentions_unreachable_peer, quotes_io_error,
+};
 pub use logged_error::{LoggedError, is_programming_error, is_tolerable_thread_exit};
 pub use normalize::normalize;
-pub use trace::lines_without_backtraces;
+pub use trace::{Defect, lines_without_backtraces};

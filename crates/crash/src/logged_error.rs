@@ -5,7 +5,7 @@ use crate::normalize::clean_lines;
 use crate::trace::find_traces;
 
 /// Java and Python print this before an exception that has ended a thread.
-const THREAD_EXIT: &str = "Exception in thread ";
+pub(crate) const THREAD_EXIT: &str = "Exception in thread ";
 /// The exceptions of Java, JavaScript and Python that no fault explains.
 const PROGRAMMING_ERRORS: [&str; 13] = [
     "AssertionError",

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use rashomon_crash::Exit::{Code, Signal};
-use rashomon_crash::{Crash, Exit, LoggedError, normalize};
+use rashomon_crash::{Crash, Defect, Exit, LoggedError, normalize};
 
 const ABORT: Exit = Signal(6);
 const SEGFAULT: Exit = Signal(11);
@@ -136,4 +136,22 @@ fn damaged_and_hostile_logs_give_one_short_line() {
             assert!(cause.chars().count() < 400 && !cause.contains(char::is_control), "{cause}");
         }
     }
+}
+
+#[test]
+fn only_errors_that_no_program_chooses_are_defects() {
+    let runtime_errors = ["python-key", "go-index", "go-recovered", "go-repanic", "go-nil", "go-fatal"];
+    let further_runtime_errors = ["rust-panic", "rust-join", "rust-backtrace", "java-cause", "node-type"];
+    for (name, exit, _) in CRASHES {
+        let expected = match *name {
+            "c-address" => Some(Defect::Trap),
+            _ if runtime_errors.contains(name) || further_runtime_errors.contains(name) => Some(Defect::RuntimeError),
+            _ => None,
+        };
+        assert_eq!(Defect::of_exit(&log(name), *exit), expected, "{name}");
+    }
+    let jvm = "# A fatal error has been detected by the Java Runtime Environment:\n#\n#  SIGSEGV (0xb) at pc=0x7f\n";
+    assert_eq!(Defect::of_exit(jvm, ABORT), Some(Defect::Trap));
+    assert_eq!(Defect::of_exit(&jvm.replace("SIGSEGV", "SIGBUS"), ABORT), Some(Defect::BusError));
+    assert_eq!(Defect::of_exit("free(): double free detected in tcache 2\n", ABORT), Some(Defect::Trap));
 }

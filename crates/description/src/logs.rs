@@ -1,11 +1,12 @@
 //! Lines in the logs of servers that show a bug, such as a panic.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::Path;
 
 use rashomon_command::masked;
+use rashomon_crash::Defect;
 use rashomon_history::shortened;
 
 /// The longest part of a line that is searched, in bytes. Servers are under test and may write without an end.
@@ -14,6 +15,9 @@ const LINE_BYTES_MAX: u64 = 64 << 10;
 const MATCHES_MAX: usize = 40;
 /// After this many matches, only lines with new words count. Otherwise a frequent error would hide all later ones.
 const REPEATED_MATCHES_MAX: usize = 20;
+/// How many matches in the skipped bytes of one log are examined for defects, and how many bytes of each.
+const EXAMINED_MAX: usize = 1000;
+const REPORT_BYTES_MAX: u64 = 8 << 10;
 
 /// What runtimes, sanitizers and PostgreSQL write when a program crashes. Log levels such as FATAL are no crashes: servers also
 /// use them for rejected connections.
@@ -56,7 +60,8 @@ pub fn default_patterns() -> Vec<String> {
 }
 
 /// Finds the lines in the first `size` bytes of a log that contain one of the texts: the first ones, if there are many. A text that
-/// begins with `^` must be at the beginning of the line. Lines that begin in a range of `skipped` bytes don't count.
+/// begins with `^` must be at the beginning of the line. Lines that begin in a range of `skipped` bytes only count if they
+/// report a [`Defect`] that no fault explains.
 ///
 /// # Errors
 /// The file can't be read.
@@ -75,6 +80,8 @@ pub fn scan_with(
     patterns: &[String],
     mut is_new_error: impl FnMut(&LogMatch) -> bool,
 ) -> io::Result<Vec<LogMatch>> {
+    let mut reports = File::open(log)?;
+    let mut examined = 0;
     let mut log = BufReader::new(File::open(log)?.take(size));
     let mut matches = Vec::new();
     let mut bytes = Vec::new();
@@ -87,7 +94,12 @@ pub fn scan_with(
         }
         line += 1;
         let text = String::from_utf8_lossy(&bytes);
-        if !skipped.iter().any(|range| range.contains(&at)) && patterns.iter().any(|pattern| is_match(&text, pattern)) {
+        let mut counts = patterns.iter().any(|pattern| is_match(&text, pattern));
+        if counts && skipped.iter().any(|range| range.contains(&at)) {
+            examined += 1;
+            counts = examined <= EXAMINED_MAX && reports_defect(&mut reports, at)?;
+        }
+        if counts {
             let text = shortened(masked(text.trim_end()), 500);
             let found = LogMatch { line, offset: at, text };
             let is_repeated = |earlier: &LogMatch| words(&earlier.text).eq(words(&found.text));
@@ -100,6 +112,14 @@ pub fn scan_with(
         }
     }
     Ok(matches)
+}
+
+fn reports_defect(log: &mut File, offset: u64) -> io::Result<bool> {
+    log.seek(SeekFrom::Start(offset))?;
+    let mut report = Vec::new();
+    log.take(REPORT_BYTES_MAX).read_to_end(&mut report)?;
+    let defect = Defect::at_start_of(&String::from_utf8_lossy(&report));
+    Ok(defect.is_some_and(|defect| defect != Defect::BusError))
 }
 
 fn is_match(line: &str, pattern: &str) -> bool {
@@ -136,6 +156,23 @@ mod tests {
         assert_eq!(scan(&log, u64::MAX, &[0..5, 100..300_030], &default_patterns()).unwrap(), found[1..]);
         assert_eq!(scan(&log, u64::MAX, &[], &[]).unwrap(), []);
         assert!(scan(&folder.path().join("none"), u64::MAX, &[], &[]).is_err());
+    }
+
+    #[test]
+    fn a_fault_excuses_a_panic_but_no_defect() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let stack = "goroutine 8 [running]:\nmain.add(0x11)\n\t/src/kv.go:31 +0x1d\n";
+        let lines = [
+            format!("panic: no space left on device\n\n{stack}"),
+            format!("fatal error: fault\n[signal SIGBUS: bus error code=0x2]\n\n{stack}"),
+            format!(
+                "2026/01/01 10:00:00 http: panic serving 10.0.0.1:4711: runtime error: index out of range\n{stack}"
+            ),
+            "src/kv.c:3:5: runtime error: division by zero\n".into(),
+        ];
+        std::fs::write(&log, lines.concat()).unwrap();
+        let found = scan(log.path(), u64::MAX, &[0..10, 10..u64::MAX], &default_patterns()).unwrap();
+        assert_eq!(Vec::from_iter(found.iter().map(|found| found.line)), [12, 16]);
     }
 
     #[test]

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::os::fd::RawFd;
 
 use crate::{NAME_SERVER, NetNamespace, Processes};
 use nix::libc::{self, c_long};
 use nix::unistd::Pid;
 use rashomon_core::NodeId;
+use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use super::{Sandbox, SandboxError};
 
@@ -87,6 +89,14 @@ pub(super) fn listeners(namespace: &NetNamespace, processes: Processes, client_p
     listeners
 }
 
+/// The port to which a socket of a traced process is bound, unless only its own node can reach that address.
+pub(super) fn public_port(process: Pid, socket: RawFd) -> Option<u16> {
+    let process = pidfd_open(rustix::process::Pid::from_raw(process.as_raw())?, PidfdFlags::empty()).ok()?;
+    let socket = pidfd_getfd(process, socket, PidfdGetfdFlags::empty()).ok()?;
+    let address = TcpListener::from(socket).local_addr().ok()?;
+    (!address.ip().to_canonical().is_loopback()).then_some(address.port())
+}
+
 /// The inodes of all sockets of a process.
 fn open_sockets(process: Pid) -> impl Iterator<Item = u64> {
     let descriptors = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
@@ -153,8 +163,6 @@ pub(super) fn parse_address(text: &str) -> Option<SocketAddr> {
 
 #[cfg(test)]
 mod tests {
-    use std::net::TcpListener;
-
     use super::*;
 
     #[test]

@@ -143,6 +143,8 @@ pub struct Exit {
     pub accepting_parent: Option<String>,
     /// Whether its program has called `accept`, on any kind of socket.
     pub has_accepted: bool,
+    /// The signal of the trap that has ended it, also if a handler has turned that into an exit or an abort.
+    pub trap: Option<i32>,
     /// Its program, and that of its parent.
     pub origin: Origin,
     /// The time since it was created or last loaded a program.

@@ -38,7 +38,7 @@ pub use control::{
     Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, OperationFilter, ReachedOperation,
     Responses, Traffic,
 };
-pub use engine::{CrashSite, supervise};
+pub use engine::{CrashSite, FatalTrap, supervise};
 pub use isolation::{Core, PrivateFiles};
 pub use machine::{Machine, check_address_layout};
 pub use node_files::{Layer, NodeFiles, NodeMounts, RunPaths};

@@ -1,6 +1,8 @@
 //! The signatures of native programs that crash.
 #![cfg(target_arch = "x86_64")]
 
+mod during_faults;
+
 use std::fs;
 use std::process::Command;
 

@@ -1,6 +1,7 @@
 //! Stack traces in a log, with one parser for each format.
 
 mod assertion;
+mod defect;
 mod exception;
 mod go;
 mod go_error;
@@ -11,6 +12,7 @@ mod sanitizer;
 use std::fmt;
 use std::ops::Range;
 
+pub use defect::Defect;
 pub use rust::lines_without_backtraces;
 
 use crate::exit::Exit;

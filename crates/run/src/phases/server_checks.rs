@@ -85,6 +85,7 @@ pub(super) fn check_crashes(
     let is_crash = |exit: &&UnexpectedExit| {
         !exit.is_from_outside()
             && !exit.is_machine_full
+            && !may_exit_by_design(plan, exit)
             && job_hint(plan, exit).is_none()
             && (exit.status.signal().is_some() || !is_interrupted)
     };
@@ -103,6 +104,17 @@ pub(super) fn job_hint(plan: &Plan, exit: &UnexpectedExit) -> Option<String> {
     plan.system.abilities().definition.filter(|_| exit.status.success())?.job_hint(plan, exit.node)
 }
 
+/// Only a description can say that a server exits when it loses another node.
+fn may_exit_by_design(plan: &Plan, exit: &UnexpectedExit) -> bool {
+    exit.has_lost_peer && plan.system.abilities().definition.is_some()
+}
+
+/// What to do if the server may have given up because another node was unavailable.
+fn restart_hint(plan: &Plan, exit: &UnexpectedExit) -> Option<String> {
+    let peer = exit.unavailable_peer.filter(|_| plan.system.abilities().definition.is_some())?;
+    Some(format!(" while {peer} was unavailable; if it exits by design, set `restart` in its [[process]]"))
+}
+
 /// The summary of an exit, and what the machine or the description may have to do with it.
 pub(super) fn with_cause(plan: &Plan, exit: &UnexpectedExit) -> String {
     let cause = if let Some(hint) = job_hint(plan, exit) {
@@ -112,7 +124,7 @@ pub(super) fn with_cause(plan: &Plan, exit: &UnexpectedExit) -> String {
     } else if exit.is_machine_full {
         format!(": the disk of the machine was full ({DISK_FULL})")
     } else {
-        String::new()
+        restart_hint(plan, exit).unwrap_or_default()
     };
     exit.summary() + &cause
 }
@@ -127,12 +139,7 @@ fn describe(plan: &Plan, exit: &UnexpectedExit) -> (String, String) {
     }
     let end: String = lines.iter().map(|line| format!("\n| {line}")).collect();
     let explanation = format!("{}. The end of nodes/{}/node.log:{end}", exit.summary(), exit.node);
-    let mut summary = format!("a server crashed: {}", exit.summary());
-    if let Some(peer) = exit.unavailable_peer
-        && plan.system.abilities().definition.is_some()
-    {
-        summary += &format!(" while {peer} was unavailable; if it exits by design, set `restart` in its [[process]]");
-    }
+    let summary = format!("a server crashed: {}{}", exit.summary(), restart_hint(plan, exit).unwrap_or_default());
     (summary, explanation)
 }
 

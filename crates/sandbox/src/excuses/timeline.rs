@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use rashomon_core::NodeId;
+use rashomon_crash::Defect;
 
 use super::Cause;
 
@@ -20,12 +21,10 @@ pub(crate) struct ExitFacts {
     pub(crate) age: Duration,
     /// Whether it was ready for connections. Otherwise it may have been waiting for another service.
     pub(crate) has_served: bool,
-    /// Whether it died of a signal such as SIGSEGV, which no program chooses.
-    pub(crate) is_trap: bool,
+    /// `None` if it may have chosen to exit.
+    pub(crate) defect: Option<Defect>,
     /// Whether the current failure of its disk has affected a request.
     pub(crate) has_disk_errors: bool,
-    /// Whether it died of a nil pointer or the like. A server may give up after an error, but has not chosen this.
-    pub(crate) has_runtime_error: bool,
     /// Whether the last error in its log is a failed connection, a timeout or the like.
     pub(crate) has_io_error: bool,
     /// Whether it ended with a stack trace or a failed assertion.
@@ -145,14 +144,16 @@ impl Timeline {
     }
 
     fn direct_excuse(&self, exit: &ExitFacts, cause: &Cause) -> Option<Excuse> {
-        let explains = match cause {
-            Cause::FailingDisk => exit.has_disk_errors && !exit.has_runtime_error,
-            Cause::Removed => !exit.is_trap,
-            _ => true,
+        let has_noticed = *cause != Cause::FailingDisk || exit.has_disk_errors;
+        let is_normal = match exit.defect {
+            None => true,
+            // This is how the kernel reports that a page of a mapped file is missing.
+            Some(Defect::BusError) => matches!(cause, Cause::FailingDisk | Cause::DamagedFile),
+            Some(Defect::Trap | Defect::RuntimeError) => false,
         };
         // A server may read the damaged part at any time, but nothing shows that it did.
         let is_doubtful = *cause == Cause::DamagedFile && self.has_started.get(&exit.node) == Some(&true);
-        explains.then(|| Excuse { node: exit.node, cause: cause.clone(), is_doubtful })
+        (has_noticed && is_normal).then(|| Excuse { node: exit.node, cause: cause.clone(), is_doubtful })
     }
 
     fn indirect_excuse(&self, exit: &ExitFacts, now: Instant) -> Option<Excuse> {
@@ -185,7 +186,9 @@ impl Timeline {
         let is_during_setup = *cause == Cause::FirstStart && since_recovery.is_none();
         let has_given_up_at_start = !exit.has_served && !exit.has_trace && exit.age <= grace;
         let is_explained = has_declared_reason || exit.has_io_error || has_given_up_at_start || is_during_setup;
-        Some(Excuse { node, cause: cause.clone(), is_doubtful: !is_explained })
+        // An application may stumble over a service that is not there yet. Before the set-up ends, no fault has caused that.
+        let is_normal = exit.defect.is_none() || (exit.defect == Some(Defect::RuntimeError) && is_during_setup);
+        is_normal.then(|| Excuse { node, cause: cause.clone(), is_doubtful: !is_explained })
     }
 }
 
@@ -199,9 +202,8 @@ mod tests {
         node: APP,
         age: Duration::from_secs(100),
         has_served: true,
-        is_trap: false,
+        defect: None,
         has_disk_errors: false,
-        has_runtime_error: false,
         has_io_error: true,
         has_trace: false,
         replacement: None,
@@ -266,16 +268,26 @@ mod tests {
         let after_error = ExitFacts { has_disk_errors: true, ..SERVER };
         assert!(timeline.excuse(&SERVER, at(1)).is_none());
         assert!(timeline.excuse(&after_error, at(1)).is_some());
-        assert!(timeline.excuse(&ExitFacts { has_runtime_error: true, ..after_error }, at(1)).is_none());
         timeline.set(APP, Cause::FailingDisk, false, at(2));
         assert!(timeline.excuse(&after_error, at(2)).is_none());
     }
 
     #[test]
-    fn a_removal_excuses_no_segfault() {
-        let (timeline, at) = with_cause(APP, Cause::Removed);
-        assert!(timeline.excuse(&SERVER, at(1)).is_some());
-        assert!(timeline.excuse(&ExitFacts { is_trap: true, ..SERVER }, at(1)).is_none());
+    fn no_fault_excuses_a_defect_except_a_bus_error_from_its_disk() {
+        for (node, cause, explains_bus_error) in [
+            (APP, Cause::FailingDisk, true),
+            (APP, Cause::DamagedFile, true),
+            (APP, Cause::Removed, false),
+            (APP, Cause::Custom("backup".into()), false),
+            (DATABASE, Cause::Down, false),
+        ] {
+            let (timeline, at) = with_cause(node, cause.clone());
+            let is_excused =
+                |defect| timeline.excuse(&ExitFacts { defect, has_disk_errors: true, ..WORKER }, at(1)).is_some();
+            assert!(is_excused(None), "{cause:?}");
+            assert!(!is_excused(Some(Defect::Trap)) && !is_excused(Some(Defect::RuntimeError)), "{cause:?}");
+            assert_eq!(is_excused(Some(Defect::BusError)), explains_bus_error, "{cause:?}");
+        }
     }
 
     #[test]

@@ -20,7 +20,10 @@ use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGKILL, SIGSEG
 use nix::unistd::Pid;
 use rashomon_command::RestartRule;
 use rashomon_core::{NodeEventKind, NodeId};
-use rashomon_crash::{Crash, last_exception_of_forking_server, mentions_closed_connection, mentions_io_error};
+use rashomon_crash::{
+    Crash, Defect, last_exception_of_forking_server, mentions_closed_connection, mentions_io_error,
+    mentions_unreachable_peer, quotes_io_error,
+};
 use rashomon_supervisor::Exit;
 
 use super::background::BackgroundProcess;
@@ -61,6 +64,8 @@ pub struct UnexpectedExit {
     pub is_machine_full: bool,
     /// A node that was unavailable, if the process may have given up for that reason and nothing restarts it.
     pub unavailable_peer: Option<NodeId>,
+    /// Whether it has also named a failed connection as its reason. Only its authors know whether it may exit then.
+    pub has_lost_peer: bool,
 }
 
 impl UnexpectedExit {
@@ -113,7 +118,7 @@ impl Shared {
     /// Reports or records the end of a process, if it matters. Returns whether it also explains the end of the whole node.
     pub(super) fn check_exit(&self, exit: &Exit, first: Pid, command: &NodeCommand) -> bool {
         let status = ExitStatus::from_raw(exit.status);
-        let is_bug = is_crash(status);
+        let is_bug = is_crash(status) || exit.trap.is_some();
         let is_first = exit.process == first.as_raw();
         // A crash is also a bug while the node shuts down.
         if !is_bug && self.is_exit_expected.load(Ordering::SeqCst) {
@@ -216,9 +221,15 @@ impl Shared {
         }
         // The master may accept the connections itself, and hand them over.
         let may_serve = exit.has_accepted || exit.accepting_parent.as_ref() == Some(&exit.name);
-        if !may_serve || status.code().is_none() || !self.logged_crash(status).has_trace {
+        if !may_serve || status.code().is_none() {
+            return BackgroundProcess::Helper;
+        }
+        let crash = self.logged_crash(status);
+        // The process of one connection may also give up on a client that is silent, or was cut off.
+        let may_have_lost_client = may_serve_one_client && quotes_io_error(crash.error()) && !crash.is_assertion();
+        if !crash.has_trace {
             BackgroundProcess::Helper
-        } else if exit.age < MIN_WORKER_AGE {
+        } else if exit.age < MIN_WORKER_AGE || may_have_lost_client {
             BackgroundProcess::PossibleWorker
         } else {
             BackgroundProcess::Worker
@@ -278,7 +289,9 @@ impl Shared {
         let status = ExitStatus::from_raw(exit.status);
         let crash = self.logged_crash(status);
         let has_io_error = mentions_io_error(crash.error()) && !crash.is_assertion();
-        ExitFacts { age: exit.age, has_io_error, has_trace: crash.has_trace, ..self.facts_of_node(status) }
+        let of_node = self.facts_of_node(status);
+        let defect = exit.trap.map(Defect::of_trap).or(of_node.defect);
+        ExitFacts { age: exit.age, defect, has_io_error, has_trace: crash.has_trace, ..of_node }
     }
 
     /// The facts of an exit after which the node can't go on.
@@ -287,9 +300,8 @@ impl Shared {
             node: self.node,
             age: Duration::MAX,
             has_served: true,
-            is_trap: is_trap(status),
+            defect: Defect::of_exit(&self.log_of_process(), status.into()),
             has_disk_errors: self.has_disk_errors(),
-            has_runtime_error: self.logged_crash(status).is_runtime_error(),
             has_io_error: false,
             has_trace: false,
             replacement: None,
@@ -330,10 +342,9 @@ impl Shared {
 
     /// Many programs panic if they can't reach another service at their start.
     fn tolerate_last_trace(&self, status: ExitStatus) {
-        let log = self.log_of_incarnation();
+        let of_process = self.log_of_process();
         let end = fs::metadata(self.log_path()).map_or(0, |file| file.len());
-        let of_process = &log[log.rfind(RestartRule::LOG_MARK).unwrap_or(0)..];
-        let crash = Crash::find(of_process, status.into());
+        let crash = Crash::find(&of_process, status.into());
         let trace = of_process
             .split_inclusive('\n')
             .skip_while(|line| line.trim().is_empty() || !crash.includes(line.trim_end()));
@@ -348,6 +359,12 @@ impl Shared {
         end.split_off(end.rfind(&mark).unwrap_or(0))
     }
 
+    /// The same, but without the processes that our init has replaced.
+    fn log_of_process(&self) -> String {
+        let mut log = self.log_of_incarnation();
+        log.split_off(log.rfind(RestartRule::LOG_MARK).unwrap_or(0))
+    }
+
     fn report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, frames: &[String]) {
         let is_machine_full = self.space.was_just_full(&self.writable_folders());
         let at = Instant::now();
@@ -357,10 +374,15 @@ impl Shared {
         let last_lines = last_lines(&log);
         let crash = self.logged_crash(status).with_native_frames(frames, status.into());
         let process = process.map(Into::into);
-        let is_deliberate = !facts.is_trap && !facts.has_runtime_error;
         let may_have_given_up =
-            is_deliberate && facts.replacement.is_none() && (facts.has_io_error || !facts.has_served);
+            facts.defect.is_none() && facts.replacement.is_none() && (facts.has_io_error || !facts.has_served);
         let unavailable_peer = self.excuses.unavailable_peer(self.node).filter(|_| may_have_given_up);
+        // A server that has served has not planned an uncaught error.
+        let is_planned = !crash.has_trace || !facts.has_served;
+        let has_lost_peer = unavailable_peer.is_some() && is_planned && mentions_unreachable_peer(crash.error());
+        if has_lost_peer {
+            self.tolerate_last_trace(status);
+        }
         let exit = UnexpectedExit {
             node: self.node,
             at,
@@ -372,6 +394,7 @@ impl Shared {
             last_lines,
             is_machine_full,
             unavailable_peer,
+            has_lost_peer,
         };
         // If there is no receiver any more, the run is over.
         let _ = self.exits.send(exit);
@@ -386,10 +409,6 @@ fn is_retired(status: ExitStatus) -> bool {
     }
 }
 
-fn is_trap(status: ExitStatus) -> bool {
-    matches!(status.signal(), Some(SIGSEGV | SIGBUS | SIGILL | SIGFPE | SIGSYS | SIGTRAP))
-}
-
 fn is_crash(status: ExitStatus) -> bool {
-    is_trap(status) || status.signal() == Some(SIGABRT)
+    matches!(status.signal(), Some(SIGABRT | SIGSEGV | SIGBUS | SIGILL | SIGFPE | SIGSYS | SIGTRAP))
 }

@@ -63,6 +63,12 @@ impl Shared {
                     let rejected = RejectedCall::new(Some(self.node), program, call.into(), Instant::now());
                     self.excuses.record_rejection(process, rejected);
                 }
+                // A poll would miss a server that fails at once.
+                Event::Listens { process, port } => {
+                    if command.client_port == Some(port) {
+                        listeners.lock().of_client_port.insert(process);
+                    }
+                }
                 Event::Forked => listeners.has_forked.store(true, Ordering::SeqCst),
                 Event::Exited(mut exit) => {
                     if self.namespace.host.is_none() {

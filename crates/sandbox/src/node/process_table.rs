@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use nix::libc::SIGKILL;
 use nix::unistd::Pid;
-use rashomon_supervisor::{CrashSite, Exit, Origin};
+use rashomon_supervisor::{CrashSite, Exit, FatalTrap, Origin};
 
 #[derive(Default)]
 pub(super) struct ProcessTable {
@@ -23,6 +23,7 @@ struct Process {
     has_accepted: bool,
     origin: Origin,
     crash_site: CrashSite,
+    fatal_trap: FatalTrap,
 }
 
 /// Fields of `/proc/THREAD/status`.
@@ -56,7 +57,13 @@ impl ProcessTable {
             let origin = parent.map(|parent| parent.origin.of_child(parent.has_accepted)).unwrap_or_default();
             self.processes.insert(
                 thread,
-                Process { started_at: Instant::now(), has_accepted: false, origin, crash_site: CrashSite::default() },
+                Process {
+                    started_at: Instant::now(),
+                    has_accepted: false,
+                    origin,
+                    crash_site: CrashSite::default(),
+                    fatal_trap: FatalTrap::default(),
+                },
             );
         }
     }
@@ -69,6 +76,10 @@ impl ProcessTable {
         }
     }
 
+    pub(super) fn process_of(&self, thread: Pid) -> Option<Pid> {
+        self.threads.get(&thread).copied()
+    }
+
     pub(super) fn note_accept(&mut self, thread: Pid) {
         if let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id)) {
             process.has_accepted = true;
@@ -77,14 +88,15 @@ impl ProcessTable {
 
     pub(super) fn note_signal(&mut self, thread: Pid, signal: i32) {
         if let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id)) {
+            process.fatal_trap.note_signal(thread, signal);
             process.crash_site.note_signal(thread, signal);
         }
     }
 
     pub(super) fn note_exit(&mut self, thread: Pid, code: u8) {
-        if let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id))
-            && process.has_accepted
-        {
+        let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id)) else { return };
+        process.fatal_trap.note_exit(thread);
+        if process.has_accepted {
             process.crash_site.note_exit(thread, code);
         }
     }
@@ -92,7 +104,7 @@ impl ProcessTable {
     /// Removes a thread that has ended with this status of waitpid(2). Returns an exit if that is the end of its process.
     pub(super) fn remove(&mut self, thread: Pid, status: i32, identity: Option<ThreadStatus>) -> Option<Exit> {
         self.threads.remove(&thread);
-        let Process { started_at, has_accepted, origin, crash_site } = self.processes.remove(&thread)?;
+        let Process { started_at, has_accepted, origin, crash_site, fatal_trap } = self.processes.remove(&thread)?;
         // A signal or an exit waits while we read the stack, so a kill can overtake it.
         let was_killed = ExitStatus::from_raw(status).signal() == Some(SIGKILL);
         let status = crash_site.pending_status().filter(|_| was_killed).unwrap_or(status);
@@ -100,6 +112,7 @@ impl ProcessTable {
         let crash_frames = crash_site.frames(status);
         let mut exit =
             Exit { process: thread.as_raw(), status, has_accepted, origin, age, crash_frames, ..Exit::default() };
+        exit.trap = fatal_trap.signal(status);
         if let Some(ThreadStatus { name, parent, .. }) = identity {
             exit.name = name;
             exit.parent = parent.as_raw();

@@ -1,6 +1,7 @@
 //! Reports what happens to the processes of a node, from a tracer or from the supervisor of virtual time.
 
 use std::io;
+use std::os::fd::RawFd;
 use std::process::Command;
 
 use nix::errno::Errno;
@@ -12,6 +13,7 @@ use rashomon_disk::{unsupported_attribute, unsupported_fallocate, unsupported_io
 use rashomon_supervisor::{Control, Exit};
 
 use super::process_table::{ProcessTable, ThreadStatus};
+use crate::listening::public_port;
 
 /// What happened to a process.
 pub(super) enum Event {
@@ -23,6 +25,8 @@ pub(super) enum Event {
     Accesses(FileAccess),
     /// It is about to make a call that our disk does not support; only in real time.
     Rejected { process: Pid, program: String, call: &'static str },
+    /// It is about to accept connections from other hosts on a TCP port; only in real time.
+    Listens { process: Pid, port: u16 },
     /// It has created another process; only in real time.
     Forked,
     /// It has ended. In real time, its ports are not known, and only a failure has a name and a parent.
@@ -49,7 +53,7 @@ pub(super) fn spawn(mut command: Command, wants_trace: bool, has_disk: bool) -> 
         return Ok(Tracer { first: Pid::from_raw(command.spawn()?.id().cast_signed()), is_tracing: true });
     }
     let mut calls = ACCEPT_CALLS.to_vec();
-    calls.push(libc::SYS_exit_group);
+    calls.extend([libc::SYS_exit_group, libc::SYS_listen]);
     if has_disk {
         calls.extend(SYNC_CALLS);
         calls.extend(ATTRIBUTE_CALLS);
@@ -95,6 +99,13 @@ pub(super) fn report_events(tracer: &Tracer, mut report: impl FnMut(Event)) {
         TraceEvent::Calls(number, _) if SYNC_CALLS.contains(&number) => report(Event::SyncsAll),
         TraceEvent::Calls(number, _) if ACCEPT_CALLS.contains(&number) => table.note_accept(thread),
         TraceEvent::Calls(libc::SYS_exit_group, [code, ..]) => table.note_exit(thread, code as u8),
+        TraceEvent::Calls(libc::SYS_listen, [socket, ..]) => {
+            if let Some(process) = table.process_of(thread)
+                && let Some(port) = public_port(process, socket as RawFd)
+            {
+                report(Event::Listens { process, port });
+            }
+        }
         TraceEvent::Calls(number, arguments) => {
             if let Some(call) = unsupported_call(thread, number, arguments)
                 && let Some(status) = ThreadStatus::read(thread)

@@ -122,6 +122,7 @@ impl Supervisor {
             parent: process.parent.as_raw(),
             accepting_parent: accepting_parent.map(|parent| parent.name.clone()),
             has_accepted: process.has_accepted,
+            trap: process.fatal_trap.signal(status),
             origin: process.origin,
             crash_frames: process.crash_site.frames(status),
             age: Duration::from_micros(self.clock.now().micros_since(process.started_at)),

@@ -30,7 +30,7 @@ mod thread_stacks;
 mod threads;
 mod watchdog;
 
-pub use code::CrashSite;
+pub use code::{CrashSite, FatalTrap};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;

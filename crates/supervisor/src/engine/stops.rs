@@ -190,6 +190,7 @@ impl Supervisor {
                 Stop::Signal(libc::SIGSTOP | libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU) => {}
                 Stop::Signal(signal) => {
                     if let Some(process) = self.processes.get_mut(&process) {
+                        process.fatal_trap.note_signal(id, signal);
                         process.crash_site.note_signal(id, signal);
                     }
                     pending_signal = Some(signal);

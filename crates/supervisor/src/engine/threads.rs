@@ -12,7 +12,7 @@ use rashomon_core::Time;
 
 use super::Supervisor;
 use super::calls::{Call, CoreSet, Wait, errno_of};
-use super::code::{CrashSite, LoadedCode, ProcessTraps};
+use super::code::{CrashSite, FatalTrap, LoadedCode, ProcessTraps};
 use super::spin::SpinState;
 use super::stops::Watch;
 use crate::sys::Tracee;
@@ -49,6 +49,7 @@ pub(super) struct Process {
     /// Its code that can have probes.
     pub(super) code: Rc<Vec<LoadedCode>>,
     pub(super) crash_site: CrashSite,
+    pub(super) fatal_trap: FatalTrap,
 }
 
 pub(super) struct Thread {
@@ -106,6 +107,7 @@ impl Process {
             is_server: false,
             code: Rc::default(),
             crash_site: CrashSite::default(),
+            fatal_trap: FatalTrap::default(),
         })
     }
 }

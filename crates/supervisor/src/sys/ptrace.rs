@@ -129,6 +129,15 @@ impl Tracee {
         Ok(self.exchange(libc::PTRACE_GETSIGINFO, 0, libc::siginfo_t::zeroed())?.si_code)
     }
 
+    /// The process that has sent the signal for which it has stopped; `None` if an instruction or the kernel has caused it.
+    pub(crate) fn signal_sender(self) -> Option<Pid> {
+        let info = self.exchange(libc::PTRACE_GETSIGINFO, 0, libc::siginfo_t::zeroed()).ok()?;
+        // SAFETY: the structure is initialized, and with these codes it has a sender.
+        #[expect(unsafe_code, reason = "the sender is a field of a union")]
+        let sender = [libc::SI_USER, libc::SI_TKILL].contains(&info.si_code).then(|| unsafe { info.si_pid() });
+        sender.map(Pid::from_raw)
+    }
+
     /// The detail of the last event. It fails as soon as the thread is being killed.
     pub(crate) fn event_message(self) -> Result<u64> {
         self.exchange(libc::PTRACE_GETEVENTMSG, 0, 0)

@@ -193,6 +193,24 @@ fn a_server_that_exits_with_0_after_a_stack_trace_is_not_valid() {
 }
 
 #[test]
+fn a_supervised_server_that_fails_as_soon_as_it_listens_has_crashed() {
+    if has(&[PYTHON]) {
+        let script = format!("while true; do {PYTHON} $0 restart-fails; done");
+        let project = Project::new(&format!("nodes = 1\ncommand = ['sh', '-c', '{script}', './server.py']"));
+        expect_crash(&project.without_faults(""));
+    }
+}
+
+#[test]
+fn the_process_of_a_connection_that_times_out_is_no_certain_crash() {
+    if cfg!(target_arch = "x86_64") && has(&[PYTHON]) {
+        let run = Project::plain("forks-with-timeout", "").without_faults("--simulate");
+        run.expect_verdict("unknown", 2);
+        expect_listed(&run, "it may be a worker");
+    }
+}
+
+#[test]
 fn the_commands_of_a_start_script_may_fail() {
     let script = format!("ls missing; (sleep 4; exit 1) & (sleep 4; exec ls missing) & {PYTHON} $0 correct");
     let project = Project::new(&format!("nodes = 1\ncommand = ['sh', '-c', '{script}', './server.py']"));

@@ -32,6 +32,13 @@ def add(key, element):
         except AssertionError:
             traceback.print_exc()
             os._exit(0)
+    if BEHAVIOR == "restart-fails" and adds == 20:
+        # Only the next process fails, just after it has opened its port.
+        open("has-served", "w").close()
+        os._exit(0)
+    if BEHAVIOR == "forks-with-timeout" and adds == 15:
+        time.sleep(1.2)
+        raise TimeoutError("the client is silent")
     if BEHAVIOR == "young-worker-crashes":
         # The master replaces each worker after one write.
         os._exit(1 if os.path.getsize("workers") == 20 else 0)
@@ -145,7 +152,11 @@ if os.path.getsize("sets") == 0 or not os.path.exists("identity"):
     sys.exit("a file is corrupt")
 if BEHAVIOR.startswith("background-") and os.fork() == 0:
     work_in_background()
-if BEHAVIOR == "forks-for-connections":
+if BEHAVIOR == "restart-fails" and os.path.exists("has-served"):
+    socket.create_server(("", 8000))
+    os.remove("has-served")
+    os._exit(1)
+if BEHAVIOR in ("forks-for-connections", "forks-with-timeout"):
     Handler.protocol_version = "HTTP/1.1"
     # With a timeout, a child waits in the same system call as a worker.
     Handler.timeout = 60

@@ -65,7 +65,9 @@ impl Supervisor {
     }
 
     pub(super) fn exit_group(&mut self, call: &mut Call, code: u64) -> Handled {
-        if let Some(process) = self.processes.get_mut(&call.process).filter(|process| process.has_accepted) {
+        let Some(process) = self.processes.get_mut(&call.process) else { return Ok(Action::Pass) };
+        process.fatal_trap.note_exit(call.thread);
+        if process.has_accepted {
             process.crash_site.note_exit(call.thread, code as u8);
         }
         Ok(Action::Pass)

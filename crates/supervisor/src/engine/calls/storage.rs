@@ -16,6 +16,7 @@ use crate::{Breakpoint, HostId};
 
 /// The default mode of fallocate(2).
 const FALLOC_FL_ALLOCATE_RANGE: i32 = 0;
+const PAGE_BYTES: u64 = 4096;
 
 /// A sync that the disk has received, but that has not ended in virtual time.
 #[derive(Clone, Copy)]
@@ -126,7 +127,7 @@ impl Supervisor {
         let host = self.host_mut(call.host);
         let awaited = host.breakpoint;
         host.reach(Breakpoint::BeforeSync, now);
-        if host.disk.as_ref().is_some_and(Disk::has_large_write) {
+        if host.disk.as_ref().is_some_and(|disk| disk.has_large_write() || syncs_several_mapped_pages(call)) {
             host.reach(Breakpoint::BeforeLargeSync, now);
         }
         if host.disk.as_ref().is_some_and(Disk::has_new_metadata) {
@@ -177,6 +178,12 @@ impl Supervisor {
         self.host_mut(call.host).reach(Breakpoint::AfterSync, now);
         Ok(Action::Return(sync.result))
     }
+}
+
+/// The disk can't count the changed pages of a mapping, because only the kernel has them until the sync.
+fn syncs_several_mapped_pages(call: &Call) -> bool {
+    let [_, length, flags, ..] = call.registers.arguments();
+    call.number == nr::msync && flags as i32 & libc::MS_SYNC != 0 && length > PAGE_BYTES
 }
 
 /// Whether a write with these flags of pwritev2(2) syncs.

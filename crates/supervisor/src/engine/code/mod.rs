@@ -1,6 +1,7 @@
 //! The machine code of unmodified programs: where it comes from, [`traps`] and [`probes`] in it, and [`stepping`] through it.
 
 mod crash_site;
+mod fatal_trap;
 mod goroutines;
 mod loading;
 mod mappings;
@@ -12,6 +13,7 @@ mod stepping;
 mod traps;
 
 pub use crash_site::CrashSite;
+pub use fatal_trap::FatalTrap;
 pub(super) use loading::{CODE_PROTECTION, LIBRARY_FLAGS, maps_code};
 pub(super) use mappings::site_at;
 pub(super) use programs::{FileIndex, FileSite, LoadedCode, ProgramFile, Programs};
