@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use rashomon_core::NodeId;
-use rashomon_nemesis::rounds::{Gate, NodeChoice, NodeName, Round};
+use rashomon_nemesis::FaultKind;
+use rashomon_nemesis::rounds::{Gate, NodeChoice, NodeName, Round, RoundStep};
 
 use super::Player;
 
@@ -13,9 +14,16 @@ impl Player<'_> {
         // A round for a node that no fault may hit would be wasted.
         let plan = self.run.plan;
         let exclusions = plan.system.abilities().configuration.exclusions(plan);
-        let may_be_hit = |node: &NodeId| plan.nemesis.iter().any(|kind| exclusions.allows(*kind, *node));
+        let aimed = faults_aimed_at(round, name);
+        let kinds = if aimed.is_empty() { &plan.nemesis } else { &aimed };
+        let may_be_hit = |node: &NodeId| kinds.iter().any(|kind| exclusions.allows(*kind, *node));
+        let others = Vec::from_iter(self.connected().into_iter().filter(may_be_hit));
+        // The node that serves requests may have no files, for example, and its database then gets the power loss.
+        let has_substitute = !candidates.is_empty() && !aimed.is_empty() && !others.is_empty();
         if candidates.iter().any(may_be_hit) {
             candidates.retain(may_be_hit);
+        } else if has_substitute && !matches!(choice, NodeChoice::Absent | NodeChoice::Replacement) {
+            candidates = others;
         }
         match round.choose(name, &candidates) {
             Some(node) => self.names.insert(name.clone(), node),
@@ -78,4 +86,17 @@ impl Player<'_> {
     pub(super) fn connected(&self) -> BTreeSet<NodeId> {
         NodeId::all(self.run.plan.layout().servers).filter(|node| !self.is_absent(*node)).collect()
     }
+}
+
+/// The kinds of the faults that the round injects at the node with this name.
+fn faults_aimed_at(round: &Round, name: &NodeName) -> Vec<FaultKind> {
+    let mut kinds = Vec::new();
+    for step in &round.steps {
+        if let RoundStep::Inject { fault, node } = step
+            && node.as_ref() == Some(name)
+        {
+            kinds.extend(&fault.0.kinds);
+        }
+    }
+    kinds
 }
