@@ -22,9 +22,15 @@ pub(super) enum Defect {
     BlocksKey,
     /// Like `LosesOld`, but only for the clients of followers.
     Diverges,
+    /// Its handler of disk errors has a segfault.
+    TrapsAfterDiskError,
+    /// After a restart, it returns garbage for the values that it had stored before.
+    Garbles,
+    /// SIGTERM makes it stop serving, but it never exits.
+    HangsAtStop,
 }
 
-const DEFECTS: [(Defect, &str); 8] = [
+const DEFECTS: [(Defect, &str); 11] = [
     (Defect::LosesOld, "loses-old"),
     (Defect::LosesNew, "loses-new"),
     (Defect::NeverSyncs, "never-syncs"),
@@ -33,7 +39,12 @@ const DEFECTS: [(Defect, &str); 8] = [
     (Defect::Hangs, "hangs"),
     (Defect::BlocksKey, "blocks-key"),
     (Defect::Diverges, "diverges"),
+    (Defect::TrapsAfterDiskError, "traps-after-disk-error"),
+    (Defect::Garbles, "garbles"),
+    (Defect::HangsAtStop, "hangs-at-stop"),
 ];
+const DISK_ERRORS: &str = "disk:io-error";
+const FAULTS: [&str; 8] = ["none", "kill", "power", "pause", "partition", "kill,power", "stop", DISK_ERRORS];
 const CORRECT_PERCENT: u32 = 30;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -81,7 +92,7 @@ pub(super) struct Combination {
     pub(super) workload: Workload,
     faults: &'static str,
     length: Length,
-    is_virtual: bool,
+    pub(super) is_virtual: bool,
     pub(super) usage: Usage,
 }
 
@@ -95,8 +106,10 @@ impl Combination {
         let nodes = rng.between(if needs_follower { 2 } else { 1 }, 3);
         let built_in = rng.pick(&[Workload::Set, Workload::Append, Workload::Register]);
         let workload = rng.pick(&[built_in, Workload::Table, Workload::Program, Workload::Commands]);
-        let faults = match rng.pick(&["none", "kill", "power", "pause", "partition", "kill,power", "stop"]) {
-            // Otherwise this defect would rarely take effect.
+        let faults = match rng.pick(&FAULTS) {
+            // Otherwise these defects would rarely take effect.
+            _ if defect == Defect::TrapsAfterDiskError && rng.chance(70) => DISK_ERRORS,
+            _ if defect == Defect::HangsAtStop && rng.chance(70) => "stop",
             _ if defect == Defect::NeverSyncs && rng.chance(50) => "power",
             "partition" if nodes == 1 => "kill",
             faults => faults,
@@ -112,6 +125,16 @@ impl Combination {
             _ => Usage::Test,
         };
         Self { number, defect, deployment, nodes, workload, faults, length, is_virtual, usage }
+    }
+
+    /// Whether the server is restarted while a disk fault is still active, which excuses its deliberate exits.
+    pub(super) fn works_after_disk_errors(&self) -> bool {
+        self.faults == DISK_ERRORS && self.deployment == Deployment::Compose
+    }
+
+    /// Whether `results/latest` is the only run of its last command.
+    pub(super) fn is_single_test(&self) -> bool {
+        self.length == Length::Single && self.usage == Usage::Test
     }
 
     pub(super) fn single_run_with(&self, defect: Defect) -> Self {

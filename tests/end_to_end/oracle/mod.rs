@@ -16,7 +16,7 @@ use std::{env, fs, thread};
 use rashomon_testing::shifted_seed;
 
 use crate::rashomon::{Finish, has, has_fuse};
-use combination::Combination;
+use combination::{Combination, Defect};
 use trial::{Observation, Trial};
 use truth::Truth;
 
@@ -56,9 +56,12 @@ fn verdicts_agree_with_what_the_server_really_did() {
     let mut unknown = 0;
     for ((truth, code), numbers) in &results {
         println!("{truth:?}, exit code {code}: {}", numbers.len());
+        if is_right(*truth, *code) {
+            continue;
+        }
         if *code == UNKNOWN {
             unknown += numbers.len();
-        } else if !is_right(*truth, *code) {
+        } else {
             wrong.extend(numbers);
         }
     }
@@ -74,7 +77,12 @@ const INVALID: i32 = 1;
 const UNKNOWN: i32 = 2;
 
 fn is_right(truth: Truth, code: i32) -> bool {
-    matches!((truth, code), (Truth::Correct | Truth::Doubtful, VALID) | (Truth::Doubtful | Truth::Broken, INVALID))
+    match truth {
+        Truth::Correct => code == VALID,
+        Truth::Doubtful => [VALID, INVALID].contains(&code),
+        Truth::Unproven => [INVALID, UNKNOWN].contains(&code),
+        Truth::Broken => code == INVALID,
+    }
 }
 
 fn numbers() -> Range<u64> {
@@ -89,6 +97,10 @@ fn try_combination(programs: &Path, number: u64) -> (Truth, i32) {
     let trial = Trial::new(programs, number);
     let Observation { arguments, output, events, truth } = trial.run(&combination);
     let code = output.code.expect("no signal");
+    if combination.defect == Defect::HangsAtStop && truth == Truth::Broken && combination.is_single_test() {
+        let failures = trial.last_verdict()["failures"].to_string();
+        assert!(failures.contains("liveness: stalled shutdown"), "{combination:?}\nrashomon {arguments}\n{output}");
+    }
     if is_right(truth, code) {
         println!("{truth:?}: {combination:?}");
         assert!(events.contains("storing "), "{combination:?} has no events");

@@ -80,9 +80,13 @@ impl Trial {
         self.observe(combination, format!("test kept.toml --count {KEPT_TEST_RUNS} --threads 1 {known}"))
     }
 
+    pub(super) fn last_verdict(&self) -> serde_json::Value {
+        read_json(&self.folder.join("results/latest/verdict.json"))
+    }
+
     /// Lists the failures of the last run as known findings.
     fn known_option(&self) -> &'static str {
-        let verdict = read_json(&self.folder.join("results/latest/verdict.json"));
+        let verdict = self.last_verdict();
         let failures = verdict["failures"].as_array().into_iter().flatten();
         let entries = failures.map(|failure| format!("{{ signature = {}, link = 'T-1' }}", failure["signature"]));
         fs::write(self.folder.join("known.toml"), format!("known = [{}]", Vec::from_iter(entries).join(", "))).unwrap();

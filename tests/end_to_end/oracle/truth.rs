@@ -13,6 +13,8 @@ pub(super) enum Truth {
     Correct,
     /// A defect took effect, but clients may have no proof: the lost value was overwritten, or its response may not have arrived.
     Doubtful,
+    /// A defect took effect, but only a long wait can prove that. In real time, `unknown` is as right as `invalid`.
+    Unproven,
     /// A client could have observed a defect. `valid` is wrong.
     Broken,
 }
@@ -29,6 +31,8 @@ struct Events<'a> {
     has_crashed: bool,
     /// Whether a defect of one key has changed a response.
     has_hit_victim: bool,
+    has_served_garbage: bool,
+    has_hung_at_stop: bool,
 }
 
 /// The worst of all runs.
@@ -51,6 +55,8 @@ impl<'a> Events<'a> {
                 ("loaded", count) => events.lost.extend(events.stored.split_off(count.parse().unwrap())),
                 ("crashing", _) => events.has_crashed = true,
                 ("victim", _) => events.has_hit_victim = true,
+                ("garbage", _) => events.has_served_garbage = true,
+                ("hanging", _) => events.has_hung_at_stop = true,
                 _ => panic!("unknown event {line:?}"),
             }
         }
@@ -60,7 +66,13 @@ impl<'a> Events<'a> {
     fn truth(&self, combination: &Combination) -> Truth {
         let has_begun = self.stored.len() >= WRITES_BEFORE_DEFECT;
         match combination.defect {
-            Defect::Exits | Defect::Aborts if self.has_crashed => Truth::Broken,
+            Defect::Exits | Defect::Aborts if self.has_crashed && combination.works_after_disk_errors() => {
+                Truth::Doubtful
+            }
+            Defect::Exits | Defect::Aborts | Defect::TrapsAfterDiskError if self.has_crashed => Truth::Broken,
+            Defect::Garbles if self.has_served_garbage => Truth::Broken,
+            Defect::HangsAtStop if self.has_hung_at_stop && combination.is_virtual => Truth::Broken,
+            Defect::HangsAtStop if self.has_hung_at_stop => Truth::Unproven,
             Defect::BlocksKey | Defect::LosesOld | Defect::Diverges if has_begun && self.has_begun_too_late() => {
                 Truth::Doubtful
             }

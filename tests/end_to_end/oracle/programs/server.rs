@@ -9,6 +9,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Write};
 use std::net::{TcpListener, TcpStream, ToSocketAddrs};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{env, process, thread};
 
@@ -22,6 +23,19 @@ const WRITES_BEFORE_DEFECT: usize = 30;
 /// The number of values that `loses-new` loses at each start.
 const LOST_AT_START: usize = 5;
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const SIGTERM: i32 = 15;
+const GARBAGE: &str = "\u{1}\u{7f}";
+
+static IS_STOPPING: AtomicBool = AtomicBool::new(false);
+
+unsafe extern "C" {
+    fn signal(number: i32, handler: extern "C" fn(i32)) -> usize;
+}
+
+extern "C" fn begin_to_stop(_: i32) {
+    IS_STOPPING.store(true, Ordering::SeqCst);
+}
 
 /// A status and a body.
 type Response = (u16, String);
@@ -38,6 +52,8 @@ struct Log {
     file: File,
     /// Each is `KEY/VALUE`, with the value as JSON.
     records: Vec<String>,
+    /// How many of them were stored before this start.
+    loaded: usize,
 }
 
 fn main() -> io::Result<()> {
@@ -47,13 +63,18 @@ fn main() -> io::Result<()> {
         events: File::options().write(true).open(events)?,
         defect,
         primary: (host != primary).then_some(primary),
-        log: Mutex::new(Log { file, records: Vec::new() }),
+        log: Mutex::new(Log { file, records: Vec::new(), loaded: 0 }),
     };
     if node.primary.is_none() {
         node.load()?;
     }
     let listener = TcpListener::bind(("0.0.0.0", PORT))?;
     thread::scope(|scope| {
+        if node.defect == "hangs-at-stop" && node.primary.is_none() {
+            // SAFETY: the handler only sets a flag.
+            unsafe { signal(SIGTERM, begin_to_stop) };
+            scope.spawn(|| node.hang_at_stop());
+        }
         for connection in listener.incoming().flatten() {
             scope.spawn(|| node.serve(connection));
         }
@@ -82,8 +103,29 @@ impl Node {
         // A killed process may have left records that are not durable yet.
         log.file.sync_all()?;
         File::open(".")?.sync_all()?;
-        self.report(&format!("loaded {}", log.records.len()));
+        log.loaded = log.records.len();
+        self.report(&format!("loaded {}", log.loaded));
         Ok(())
+    }
+
+    /// Its shutdown takes the lock of the log twice.
+    fn hang_at_stop(&self) {
+        while !IS_STOPPING.load(Ordering::SeqCst) {
+            thread::sleep(STOP_POLL_INTERVAL);
+        }
+        let _log = self.log.lock();
+        self.report("hanging");
+        drop(self.log.lock());
+    }
+
+    fn exit_after_disk_error(&self, error: &io::Error) -> ! {
+        eprintln!("error: {error}");
+        if self.defect == "traps-after-disk-error" {
+            self.report("crashing");
+            // SAFETY: none, this is the defect. Nothing is mapped at this address.
+            unsafe { std::ptr::NonNull::<u8>::dangling().as_ptr().write_volatile(0) };
+        }
+        process::exit(1)
     }
 
     fn serve(&self, connection: TcpStream) -> io::Result<()> {
@@ -112,9 +154,12 @@ impl Node {
             ["add", key] => return self.add(key, body),
             ["list", key] => Some(format!("[{}]", values(key).join(","))),
             ["last", key] => values(key).pop(),
-            ["item", key, item] => values(key).into_iter().find(|value| value == item),
+            ["item", key, item] => values(key).into_iter().find(|value| value == item || value == GARBAGE),
             _ => None,
         };
+        if found.as_ref().is_some_and(|text| text.contains(GARBAGE)) {
+            self.report("garbage");
+        }
         found.map_or((404, "null".into()), |text| (200, text))
     }
 
@@ -126,7 +171,12 @@ impl Node {
             self.report("victim");
         }
         let prefix = format!("{key}/");
-        log.records[hidden..].iter().filter_map(|record| record.strip_prefix(&prefix)).map(Into::into).collect()
+        let mut values = Vec::new();
+        for (index, record) in log.records.iter().enumerate().skip(hidden) {
+            let is_garbled = self.defect == "garbles" && index < log.loaded;
+            values.extend(record.strip_prefix(&prefix).map(|value| if is_garbled { GARBAGE } else { value }.into()));
+        }
+        values
     }
 
     fn add(&self, key: &str, value: &str) -> Response {
@@ -143,9 +193,12 @@ impl Node {
         }
         let record = format!("{key}/{value}");
         self.report(&format!("storing {record}"));
-        log.file.write_all(format!("{record:RECORD_BYTES$}").as_bytes()).expect("a disk that works");
+        let mut saved = log.file.write_all(format!("{record:RECORD_BYTES$}").as_bytes());
         if self.defect != "never-syncs" {
-            log.file.sync_data().expect("a disk that works");
+            saved = saved.and_then(|()| log.file.sync_data());
+        }
+        if let Err(error) = saved {
+            self.exit_after_disk_error(&error);
         }
         log.records.push(record);
         if log.records.len() == WRITES_BEFORE_DEFECT && ["exits", "aborts"].contains(&self.defect.as_str()) {
