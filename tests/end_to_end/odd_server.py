@@ -1,12 +1,19 @@
-"""A store with one node that can misbehave: some reads return ODD, and others an old value if STALE is "yes"."""
+"""A store with one node that can misbehave: some reads return ODD, and others an old value if STALE is "yes".
+
+Its first reads all return ODD. If that begins with "later:", none of them does.
+"""
 
 import json
 import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+# The responses to different clients may overtake each other.
+MAX_CLIENTS = 10
+
 odd, stale = sys.argv[1:]
 values, first, calls = {}, {}, 0
+reads_of_values = 0
 mutex = threading.Lock()
 
 
@@ -15,11 +22,13 @@ class Handler(BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def outcome(self, change, value):
-        global calls
+        global calls, reads_of_values
         calls += 1
         if change is None:
-            if odd != "none" and calls % 9 == 0:
-                return 200, odd
+            reads_of_values += self.path in values
+            is_odd = calls % 9 == 0 if reads_of_values > MAX_CLIENTS else not odd.startswith("later:")
+            if odd != "none" and is_odd:
+                return 200, odd.replace("later:", "")
             seen = first if stale == "yes" and calls % 10 == 0 else values
             return 200, json.dumps(seen.get(self.path))
         if calls % 8 == 0:

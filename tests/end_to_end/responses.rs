@@ -14,17 +14,17 @@ fn odd(more: &[&str]) -> Run {
 }
 
 #[track_caller]
-fn expect_invalid_response(run: &Run, expected: &[&str]) {
+fn expect_problem(run: &Run, kind: &str, expected: &[&str]) {
     let verdict = run.verdict();
     let mut problems = verdict["trust_problems"].as_array().unwrap().iter();
-    let detail = problems.find(|problem| problem["kind"] == "invalid-response").unwrap()["detail"].as_str().unwrap();
+    let detail = problems.find(|problem| problem["kind"] == kind).unwrap()["detail"].as_str().unwrap();
     for expected in expected {
         assert!(detail.contains(expected), "should say {expected:?}: {detail}");
     }
 }
 
 #[test]
-fn a_response_of_the_wrong_type_makes_a_run_unknown() {
+fn a_response_of_the_wrong_type_is_only_a_finding_after_sensible_ones() {
     if !has(&["python3"]) {
         return;
     }
@@ -36,7 +36,12 @@ fn a_response_of_the_wrong_type_makes_a_run_unknown() {
     for (workload, setting, expected) in cases {
         let run = odd(&["--workload", workload, "--set", setting]);
         run.expect_verdict("unknown", 2);
-        expect_invalid_response(&run, &[expected]);
+        expect_problem(&run, "invalid-response", &[expected]);
+
+        let run = odd(&["--workload", workload, "--set", &setting.replace("odd=", "odd=later:")]);
+        run.expect_verdict("invalid", 1);
+        assert_eq!(run.verdict()["failures"][0]["signature"], "responses: garbled read");
+        assert!(run.checker("responses")["reason"].as_str().unwrap().contains(expected), "{}", run.output);
     }
 }
 
@@ -47,7 +52,7 @@ fn a_violation_is_found_between_invalid_responses() {
     }
     let run = odd(&["--set", "odd=[1]", "--set", "stale=yes"]);
     run.expect_verdict("invalid", 1);
-    expect_invalid_response(&run, &["register needs a single value, not [1]"]);
+    expect_problem(&run, "invalid-response", &["register needs a single value, not [1]"]);
 }
 
 #[test]
@@ -86,5 +91,5 @@ fn a_response_to_another_call_is_reported() {
     // The folder is enough.
     let run = Run::new(&[&[project.to_str().unwrap()], &SHORT[..]].concat());
     run.expect_verdict("unknown", 2);
-    expect_invalid_response(&run, &["client.py", "\"value\" is ", "but in the call `write r", "{\"process\""]);
+    expect_problem(&run, "client-error", &["client.py", "\"value\" is ", "but in the call `write r", "{\"process\""]);
 }

@@ -14,6 +14,8 @@ pub struct Streamed {
     pub statistics: Statistics,
     /// The first operations of each type, node and outcome.
     pub sample: Vec<Operation>,
+    /// The dequeues with an unknown outcome: the first ones, if there are very many.
+    pub unknown_dequeues: Vec<Operation>,
     /// The number of successful operations during faults that took effect, and of all operations during them.
     pub during_faults: (usize, usize),
 }

@@ -8,9 +8,11 @@
 //!
 //! This crate starts no server and reads no file. `docs/reference/guards.md` describes the same rules for users.
 
+mod clock_jumps;
 mod disk_behavior;
 mod empty_reads;
 mod explain;
+mod garbled;
 mod goals;
 pub mod liveness;
 mod properties;

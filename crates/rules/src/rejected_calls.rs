@@ -1,7 +1,7 @@
 //! A part of the trust rule: a server is not to blame for an outage after a system call that only our environment rejects.
 //!
 //! Many runtimes probe for a call such as `userfaultfd`, and fall back to another one. That must not excuse their crashes.
-//! So a call stops being a suspect when the run shows that its program works without it.
+//! So a call stops being a suspect when the run shows that its program works without it, unless the crash quotes its error.
 
 use rashomon_core::{RejectedCall, Time};
 use rashomon_history::Operation;
@@ -15,6 +15,9 @@ pub const UNSERVED_TEST: &str = "failed request of a test";
 const MAX_FAILURE_DELAY_NS: u64 = 5_000_000_000;
 /// Calls and crashes are converted to the time of the history separately.
 const MAX_CLOCK_ERROR_NS: u64 = 100_000_000;
+/// How programs print the errors of rejected calls, in lower case.
+const REJECTIONS: [&str; 6] =
+    ["function not implemented", "enosys", "operation not supported", "eopnotsupp", "inappropriate ioctl", "enotty"];
 
 /// Replaces the crashes, stalls, failed requests and logged errors that a rejected call may explain by a problem. Other violations stay: an error
 /// of a system call is no reason for a wrong response.
@@ -24,7 +27,14 @@ pub(crate) fn excuse_outages(run: &FinishedRun, checks: &mut Vec<CheckResult>) -
     if !has_doubt && !checks.iter().any(is_outage) {
         return None;
     }
-    let suspects = suspects(run);
+    let mut suspects = suspects(run);
+    if suspects.is_empty() && checks.iter().filter(|check| is_outage(check)).all(names_rejection) {
+        // A server may keep the error of a call, and only fail when it needs the result.
+        let failed_nodes = checks.iter().flat_map(|check| &check.anomalies).filter_map(|it| it.node.as_ref());
+        let failed_nodes = Vec::from_iter(failed_nodes.filter_map(|node| node.parse().ok()));
+        let has_failed = |call: &&RejectedCall| call.node.is_some_and(|node| failed_nodes.contains(&node));
+        suspects.extend(observed.rejected_calls.iter().filter(has_failed));
+    }
     let is_direct = |anomaly: &Anomaly| suspects.iter().any(|call| may_explain(call, anomaly));
     let outages = checks.iter().filter(|check| is_outage(check)).flat_map(|check| &check.anomalies);
     let first_at = outages.filter(|anomaly| is_direct(anomaly)).filter_map(Anomaly::occurred_by).min();
@@ -54,6 +64,14 @@ fn may_explain(call: &RejectedCall, outage: &Anomaly) -> bool {
     let Some(node) = &outage.node else { return true };
     let was_gone = call.ended_at.is_some_and(|end| failed_at.0.saturating_sub(end.0) > MAX_FAILURE_DELAY_NS);
     call.node == node.parse().ok() && !was_gone
+}
+
+/// Whether each failure of the check has the error of a rejected call as its cause.
+fn names_rejection(check: &CheckResult) -> bool {
+    check.failures.iter().all(|failure| {
+        let cause = failure.signature.as_str().to_lowercase();
+        REJECTIONS.iter().any(|error| cause.contains(error))
+    })
 }
 
 fn is_outage(check: &CheckResult) -> bool {

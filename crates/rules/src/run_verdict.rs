@@ -16,7 +16,7 @@ use rashomon_workloads::ModelError;
 
 use crate::empty_reads::downgrade_if_reads_are_empty;
 use crate::properties::properties;
-use crate::{goals, liveness, rejected_calls, replicas, trust};
+use crate::{clock_jumps, garbled, goals, liveness, rejected_calls, replicas, trust};
 
 /// If the check of a history and its explanation take longer than this, the result is unknown.
 const CHECK_TIME: Duration = Duration::from_secs(15);
@@ -56,13 +56,17 @@ fn has_anomaly(checks: &[CheckResult], kind: KnownKind) -> bool {
     checks.iter().flat_map(|check| &check.anomalies).any(|anomaly| anomaly.known_kind() == Some(kind))
 }
 
-/// Replaces the trust problems that a crash or a lasting stall explains by a goal. If that failure is a known finding, a search
-/// can then still pass, as long as some other run is complete.
+/// Replaces the trust problems that a crash, a lasting stall or garbled data explains by a goal. If that failure is a known
+/// finding, a search can then still pass, as long as some other run is complete.
 fn complete_run(run: &FinishedRun, checks: &[CheckResult], problems: &mut Vec<TrustProblem>) -> Goal {
     let stays_down = run.observed.recovered_after_ms.is_none() || run.observed.stalls.iter().any(|it| it.is_ongoing);
     let has_outage =
         has_anomaly(checks, KnownKind::Crash) || (stays_down && has_anomaly(checks, KnownKind::NoRecovery));
-    let explained = problems.extract_if(.., |problem| has_outage && trust::follows_from_outage(problem));
+    let has_garbage = has_anomaly(checks, KnownKind::GarbledResponse);
+    let is_explained = |problem: &mut TrustProblem| {
+        (has_outage && trust::follows_from_outage(problem)) || (has_garbage && trust::follows_from_garbage(problem))
+    };
+    let explained = problems.extract_if(.., is_explained);
     let mut reasons = Vec::from_iter(explained.map(|problem| problem.kind.to_string()));
     if is_aborted(run) {
         reasons.push("the simulation stops at a violation inside of a server, and its history is not checked".into());
@@ -150,6 +154,7 @@ impl RunVerdict {
         }
         let properties = properties(run, &checks, models, &goals);
         replicas::add_divergence(run, &mut checks);
+        checks.extend(garbled::check(run, &faults));
         checks.extend(assertions);
         checks.extend_from_slice(&observed.programs.checks);
         checks.extend(liveness::checks(run, &faults));
@@ -163,6 +168,7 @@ impl RunVerdict {
 
         goals.extend(goals::of_checks(run, &checks));
         let mut trust_problems = Vec::from_iter(rejected_calls::excuse_outages(run, &mut checks));
+        trust_problems.extend(clock_jumps::excuse_stalls(run, &faults, &mut checks));
         trust_problems.extend(trust::problems(run, &faults, &checks));
         goals.push(complete_run(run, &checks, &mut trust_problems));
         goals.extend(goals::of_properties(&properties));

@@ -7,14 +7,11 @@ use rashomon_plan::{CheckResult, Divergence, Environment, FinishedRun, MissedFil
 use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{TrustProblem, Untrusted, Verdict};
 
-use crate::liveness;
+use crate::{garbled, liveness};
 
 pub(crate) const MAX_CALL_CHARS: usize = 80;
 pub(crate) const MAX_ERROR_CHARS: usize = 200;
 pub(crate) const DATA_FOLDER_ADVICE: &str = "keep the data below {{ data }}, or add a volume to the container";
-/// Besides those that faults explain, a queue may miss this many values, or this share of them.
-const MAX_MISSING_VALUES: u64 = 5;
-const MAX_MISSING_PERCENT: u64 = 5;
 
 /// All problems of a run. Causes come before their consequences.
 pub(crate) fn problems(run: &FinishedRun, faults: &[FaultInterval], checks: &[CheckResult]) -> Vec<TrustProblem> {
@@ -34,7 +31,7 @@ pub(crate) fn problems(run: &FinishedRun, faults: &[FaultInterval], checks: &[Ch
     problems.extend(data_out_of_reach(run, faults));
     problems.extend(failed_aging(run));
     problems.extend(failed_fault(faults));
-    problems.extend(invalid_response(run));
+    problems.extend(invalid_response(run, faults));
     problems.extend(unexpected_exits(run));
     problems.extend(liveness::doubts(run));
     if let Some(Divergence::Possible(reason)) = &run.observed.final_state.divergence {
@@ -56,6 +53,14 @@ pub(crate) fn follows_from_outage(problem: &TrustProblem) -> bool {
     )
 }
 
+/// Whether garbled data explains it: such data can't be read or checked.
+pub(crate) fn follows_from_garbage(problem: &TrustProblem) -> bool {
+    matches!(
+        problem.kind,
+        Untrusted::UndecidedCheck | Untrusted::FailedFinalReads | Untrusted::UnreadWrites | Untrusted::MissingValues
+    )
+}
+
 /// A check that only lacked data misses a goal instead.
 fn undecided_check(checks: &[CheckResult]) -> Option<TrustProblem> {
     let check = checks.iter().find(|check| check.checker.verdict == Verdict::Unknown && !check.lacks_data)?;
@@ -74,13 +79,9 @@ fn interruption(run: &FinishedRun) -> Option<TrustProblem> {
     }
 }
 
-fn first_with(run: &FinishedRun, code: ErrorCode) -> Option<&Operation> {
-    run.sample().iter().find(|operation| operation.outcome.error_code() == Some(code))
-}
-
 /// A bug in a client program hides the results of its operations.
 fn client_error(run: &FinishedRun) -> Option<TrustProblem> {
-    let first = first_with(run, ErrorCode::ClientError)?;
+    let first = run.sample().iter().find(|operation| operation.outcome.error_code() == Some(ErrorCode::ClientError))?;
     Some(Untrusted::ClientError.because(format!(
         "{}: {}; see clients.log, and fix the client. If a fault can cause this error, the client must report `info` or `fail`",
         first.call.f(),
@@ -88,10 +89,10 @@ fn client_error(run: &FinishedRun) -> Option<TrustProblem> {
     )))
 }
 
-/// A response that makes no sense has an unknown outcome, which may hide a violation.
-fn invalid_response(run: &FinishedRun) -> Option<TrustProblem> {
-    let first = first_with(run, ErrorCode::InvalidResponse)?;
-    Some(Untrusted::InvalidResponse.because(first.outcome.reason()?))
+/// A response that makes no sense has an unknown outcome, which may hide a violation. After sensible ones, it is one itself.
+fn invalid_response(run: &FinishedRun, faults: &[FaultInterval]) -> Option<TrustProblem> {
+    let first = garbled::invalid_responses(run, faults).into_iter().find(|response| response.sensible.is_none())?;
+    Some(Untrusted::InvalidResponse.because(first.operation.outcome.reason()?))
 }
 
 /// A server may have found data that a real power loss would have taken.
@@ -156,12 +157,13 @@ fn stuck_read(operations: &[Operation]) -> Option<String> {
 }
 
 /// Each dequeue with an unknown outcome may have taken a value, so a queue that loses values can have a legal history.
+/// Only the dequeues that a fault has interrupted explain a missing value.
 fn missing_values(run: &FinishedRun, faults: &[FaultInterval], check: &CheckResult) -> Option<TrustProblem> {
     let missing = check.hidden_losses.missing;
     let acknowledged = check.hidden_losses.acknowledged;
-    let excess = missing.checked_sub(MAX_MISSING_VALUES.max(acknowledged * MAX_MISSING_PERCENT / 100))?;
-    let interrupted = run.operations().iter().filter(|operation| is_interrupted_dequeue(operation, faults));
-    (excess > interrupted.count() as u64).then(|| {
+    let operations = run.streamed.as_ref().map_or(run.operations(), |streamed| &streamed.unknown_dequeues);
+    let interrupted = operations.iter().filter(|operation| is_interrupted_dequeue(operation, faults));
+    (missing > 0 && missing > interrupted.count() as u64).then(|| {
         Untrusted::MissingValues.because(format!(
             "{missing} of {acknowledged} acknowledged values never came out of their queue. They were lost, or taken by \
              dequeues with an unknown outcome. If a dequeue was never sent, as after a refused connection, the client should \

@@ -11,6 +11,8 @@ pub enum KnownKind {
     Divergence,
     /// A server logged a line that `fail_on_log` forbids.
     ErrorInLog,
+    /// A response made no sense, although earlier ones did.
+    GarbledResponse,
     /// An acknowledged write is missing from a history that is checked for linearizability.
     LostWrite,
     /// An acknowledged change is missing from a history that is checked for a property.
@@ -38,6 +40,8 @@ impl KnownKind {
     pub const DIVERGENCE: &str = "divergence";
     /// The name of [`KnownKind::ErrorInLog`].
     pub const ERROR_IN_LOG: &str = "error in the log";
+    /// The name of [`KnownKind::GarbledResponse`].
+    pub const GARBLED_RESPONSE: &str = "garbled response";
     /// The name of [`KnownKind::LostWrite`].
     pub const LOST_WRITE: &str = "lost write";
 
@@ -49,6 +53,7 @@ impl KnownKind {
             Self::NO_RECOVERY | Self::STALL => Self::NoRecovery,
             Self::DIVERGENCE => Self::Divergence,
             Self::ERROR_IN_LOG => Self::ErrorInLog,
+            Self::GARBLED_RESPONSE => Self::GarbledResponse,
             Self::LOST_WRITE => Self::LostWrite,
             "lost" => Self::LostChange,
             "stale read" => Self::StaleRead,

@@ -63,7 +63,7 @@ impl fmt::Display for Untrusted {
             Self::PossibleDivergence => "the replicas still differ",
             Self::FailedFinalReads => "not all final reads succeeded",
             Self::UnreadWrites => "not all acknowledged writes were read at the end",
-            Self::MissingValues => "many values are missing",
+            Self::MissingValues => "values are missing",
         })
     }
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use rashomon_description::short_reason;
-use rashomon_history::{Call, Outcome};
+use rashomon_history::{Call, ErrorCode, Outcome};
 use rashomon_plan::{Client, ClientConfig, Future};
 use tokio::time::Instant;
 
@@ -154,14 +154,22 @@ impl RedisClient {
 
     async fn outcome(&mut self, call: &Call, until: Instant) -> Outcome {
         let result = if let Some(exchange) = Exchange::of(call) {
-            self.send_request(&exchange.request, until).await.map(|reply| exchange.read_response(&reply))
+            let reply = self.send_request(&exchange.request, until).await;
+            reply.map(|reply| exchange.read_response(&reply).map_or_else(garbled, Outcome::Ok))
         } else if let Some(transaction) = Transaction::of(call) {
-            self.send_request(&transaction.request, until).await.map(|reply| transaction.read_response(&reply))
+            // The reply may contain the errors of single steps, so it is not garbled if we can't read it.
+            let reply = self.send_request(&transaction.request, until).await;
+            reply.and_then(|reply| transaction.read_response(&reply).map_err(RequestError::Malformed)).map(Outcome::Ok)
         } else {
             return Outcome::Fail("Redis has no such call; no request was sent".into());
         };
-        result.and_then(|read| read.map_err(RequestError::Malformed)).map_or_else(Outcome::from, Outcome::Ok)
+        result.unwrap_or_else(Outcome::from)
     }
+}
+
+/// The outcome of a command that has succeeded with this reply, which is no result of its call.
+fn garbled(reply: String) -> Outcome {
+    Outcome::Info(format!("{}: {}", ErrorCode::InvalidResponse, RequestError::Malformed(reply)))
 }
 
 impl Client for RedisClient {

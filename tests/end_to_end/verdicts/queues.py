@@ -1,4 +1,4 @@
-"""A server for queues, and its client. Every second dequeue gets an error. With `serve yes`, it also loses a value."""
+"""A server for queues, and its client. Every second dequeue gets an error. With `serve yes`, one of those loses a value."""
 
 import collections
 import itertools
@@ -24,8 +24,9 @@ def serve(loses):
                 result = queues.pop(key, [])
             elif next(errors):
                 result = "error"
-                if loses:
-                    del queues[key][:1]
+                if loses and queues[key]:
+                    del queues[key][0]
+                    loses = False
             elif queues[key]:
                 result = queues[key].pop(0)
             connection.sendall(json.dumps(result).encode())

@@ -17,7 +17,7 @@ defaults = { clients = 2, rate = 100, time-limit = "6s", operation-deadline = "1
 "#;
 
 #[test]
-fn many_values_that_never_came_out_make_a_run_unknown() {
+fn a_single_value_that_never_came_out_makes_a_run_unknown() {
     if !has(&["python3"]) {
         return;
     }

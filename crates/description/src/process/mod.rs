@@ -16,7 +16,7 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_history::ErrorCode::{ClientError, FailedAssertion, InvalidResponse, Timeout, Unsupported};
+use rashomon_history::ErrorCode::{self, ClientError, FailedAssertion, InvalidResponse, Timeout, Unsupported};
 use rashomon_history::{Call, Outcome, check_numbers, check_unique_keys};
 use rashomon_plan::{Client, ClientConfig, Future, PauseGate};
 use serde::Serialize;
@@ -113,17 +113,20 @@ impl ProcessClient {
                 Ok(fields) => {
                     self.has_responded = true;
                     let checked = check_numbers(response.as_bytes()).and_then(|()| check_unique_keys(&response));
-                    match checked.and_then(|()| self.read_response(fields, &line, call)) {
+                    match checked
+                        .map_err(|problem| (InvalidResponse, problem))
+                        .and_then(|()| self.read_response(fields, &line, call))
+                    {
                         Ok(outcome) => {
                             self.running = Some((running, pipe));
                             outcome
                         }
-                        Err(problem) => self.invalid(&format!("{problem}: {response}")),
+                        Err((code, problem)) => self.invalid(code, &format!("{problem}: {response}")),
                     }
                 }
-                Err(_) => self.invalid(&format!("a line of its output is not a JSON object: {response}")),
+                Err(_) => self.invalid(ClientError, &format!("a line of its output is not a JSON object: {response}")),
             },
-            Reply::Invalid(problem) => self.invalid(&problem),
+            Reply::Invalid(problem) => self.invalid(ClientError, &problem),
             Reply::Late => {
                 let log = self.program.end_of_log(&running).unwrap_or_default();
                 exit::outcome_without_failure(format!("{Timeout}: no response before the deadline"), &log)
@@ -157,32 +160,35 @@ impl ProcessClient {
     }
 
     /// The outcome in a response to the line `request`. Its `node` is the one that responded.
+    ///
+    /// The error says who is to blame: only the value of a successful call comes from the server.
     fn read_response(
         &mut self,
         mut response: Map<String, Json>,
         request: &str,
         call: &Call,
-    ) -> Result<Outcome, String> {
+    ) -> Result<Outcome, (ErrorCode, String)> {
         if let Some(node) = response.remove("node").filter(|node| !node.is_null()) {
             let index = (0..self.nodes).find(|index| node == format!("n{}", index + 1));
-            let unknown = || format!("\"node\" is {node}, but the nodes are n1 to n{}", self.nodes);
+            let unknown = || (ClientError, format!("\"node\" is {node}, but the nodes are n1 to n{}", self.nodes));
             self.responding_node = Some(index.ok_or_else(unknown)?);
         }
-        let request = serde_json::from_str(request).map_err(|error| error.to_string())?;
-        echo::check(&response, &request, call)?;
+        let request = serde_json::from_str(request).map_err(|error| (ClientError, error.to_string()))?;
+        echo::check(&response, &request, call).map_err(|problem| (ClientError, problem))?;
         parse_numbers(&mut response);
         let error = response.get("error").and_then(Json::as_str).unwrap_or(call.f());
         match response.get("type").and_then(Json::as_str) {
             Some("violation") => Ok(Outcome::Info(short_reason(format_args!("{FailedAssertion}: {error}")))),
             Some("error") => Ok(Outcome::Info(short_reason(format_args!("{ClientError}: {error}")))),
             Some("unsupported") => Ok(Outcome::Fail(short_reason(format_args!("{Unsupported}: {error}")))),
-            _ => Outcome::of_completion(response, call),
+            Some("ok") => Outcome::of_completion(response, call).map_err(|problem| (InvalidResponse, problem)),
+            _ => Outcome::of_completion(response, call).map_err(|problem| (ClientError, problem)),
         }
     }
 
-    fn invalid(&mut self, problem: &str) -> Outcome {
+    fn invalid(&mut self, code: ErrorCode, problem: &str) -> Outcome {
         self.is_broken |= !self.has_responded;
-        Outcome::Info(short_reason(format_args!("{InvalidResponse}: from `{}`: {problem}", self.program.name())))
+        Outcome::Info(short_reason(format_args!("{code}: from `{}`: {problem}", self.program.name())))
     }
 
     /// Counts an exit. `None` if the program has only closed its output, and still runs.

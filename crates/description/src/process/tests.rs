@@ -117,7 +117,7 @@ async fn a_program_that_is_missing_or_prints_invalid_output_is_reported() {
         let mut client = client(script, Path::new(""));
         let outcome = read(&mut *client, LONG).await;
         assert_reason(&outcome, false, expected);
-        assert_reason(&outcome, false, InvalidResponse.as_str());
+        assert_reason(&outcome, false, ClientError.as_str());
         assert!(client.is_broken());
     }
 }
@@ -125,16 +125,16 @@ async fn a_program_that_is_missing_or_prints_invalid_output_is_reported() {
 #[tokio::test]
 async fn a_response_that_does_not_fit_the_call_is_reported_with_its_line() {
     let cases = [
-        (r#"{"type":"ok"}"#, "has no \"value\""),
-        (r#"{"type":"ok","value":{"a":{}}}"#, "invalid type: map"),
-        (r#"{"type":"ok","value":1,"process":4}"#, "\"process\" is 4, but in the call `read r1` it was 3"),
-        (r#"{"type":"fail","key":"r2"}"#, "\"key\" is \"r2\""),
-        (r#"{"type":"ok","value":1,"node":"n3"}"#, "\"node\" is \"n3\", but the nodes are n1 to n2"),
+        (r#"{"type":"ok"}"#, InvalidResponse, "has no \"value\""),
+        (r#"{"type":"ok","value":{"a":{}}}"#, InvalidResponse, "invalid type: map"),
+        (r#"{"type":"ok","value":1,"process":4}"#, ClientError, "\"process\" is 4, but in the call `read r1` it was 3"),
+        (r#"{"type":"fail","key":"r2"}"#, ClientError, "\"key\" is \"r2\""),
+        (r#"{"type":"ok","value":1,"node":"n3"}"#, ClientError, "\"node\" is \"n3\", but the nodes are n1 to n2"),
     ];
-    for (response, expected) in cases {
+    for (response, code, expected) in cases {
         let mut client = client(&format!("read -r call; echo '{response}'; read -r call"), Path::new(""));
         let outcome = read(&mut *client, LONG).await;
-        for expected in [InvalidResponse.as_str(), expected, response] {
+        for expected in [code.as_str(), expected, response] {
             assert_reason(&outcome, false, expected);
         }
         assert!(!client.is_broken(), "the program works: {response}");

@@ -2,7 +2,7 @@
 
 use rashomon_core::{NodeId, RejectedCall};
 use rashomon_plan::{CheckResult, FinishedRun};
-use rashomon_verdict::{KnownKind, Untrusted, Verdict};
+use rashomon_verdict::{KnownKind, Signature, Untrusted, Verdict};
 
 use super::{add_crash, record, seconds, verdict};
 
@@ -76,5 +76,18 @@ fn a_call_only_excuses_the_crashes_that_it_may_have_caused() {
         let mut run = with_rejection("1-10 n1 add ok", 10, None);
         crashes.iter().for_each(|(node, at)| add_crash(&mut run, *node, *at));
         assert_eq!(verdict(&run).verdict, expected, "{case}");
+    }
+}
+
+#[test]
+fn a_call_excuses_a_late_crash_that_quotes_its_error() {
+    for (cause, expected) in
+        [("tee: Function not implemented", Verdict::Unknown), ("the index is full", Verdict::Invalid)]
+    {
+        let mut run = with_rejection("1-18 n1 add ok", 2, None);
+        add_crash(&mut run, 1, 18);
+        let crash = run.observed.server_checks.remove(0);
+        run.observed.server_checks.push(crash.with_signatures([Signature::new(format!("crash: {cause}"))]));
+        assert_eq!(verdict(&run).verdict, expected, "{cause}");
     }
 }

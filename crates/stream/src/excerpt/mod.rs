@@ -5,13 +5,16 @@ mod sample;
 mod timeline;
 
 use rashomon_check_result::{CheckResult, Streamed};
-use rashomon_history::{Batch, History, NemesisEvent, Operation};
+use rashomon_history::{Batch, Call, History, NemesisEvent, Operation, Outcome};
 use rashomon_verdict::Leadership;
 use rashomon_verdict::statistics::RunningStatistics;
 
 use faults::OperationsDuringFaults;
 use sample::Sample;
 use timeline::RecentOperations;
+
+/// Further ones explain no missing value of a queue.
+const MAX_UNKNOWN_DEQUEUES: usize = 100_000;
 
 /// Statistics, all faults, a sample of the operations, and those around the first violation.
 #[derive(Default)]
@@ -20,6 +23,7 @@ pub struct Excerpt {
     nemesis: Vec<NemesisEvent>,
     during_faults: OperationsDuringFaults,
     sample: Sample,
+    unknown_dequeues: Vec<Operation>,
     recent: RecentOperations,
     open: Vec<Operation>,
     has_times: bool,
@@ -37,6 +41,11 @@ impl Excerpt {
         self.during_faults.add(batch);
         for operation in &batch.completed {
             self.sample.add(operation);
+            let is_unknown_dequeue =
+                matches!((&operation.call, &operation.outcome), (Call::Dequeue { .. }, Outcome::Info(_)));
+            if is_unknown_dequeue && self.unknown_dequeues.len() < MAX_UNKNOWN_DEQUEUES {
+                self.unknown_dequeues.push(operation.clone());
+            }
         }
         self.has_times = batch.has_times;
         self.open.clone_from(&batch.open);
@@ -63,6 +72,15 @@ impl Excerpt {
         let statistics = self.statistics.finish(&self.open, &history, leaders);
         let counts = self.during_faults.finish();
         let during_faults = (counts.ok, counts.total);
-        (history, Streamed { checks, statistics, sample: self.sample.operations, during_faults })
+        (
+            history,
+            Streamed {
+                checks,
+                statistics,
+                sample: self.sample.operations,
+                unknown_dequeues: self.unknown_dequeues,
+                during_faults,
+            },
+        )
     }
 }
