@@ -57,7 +57,11 @@ pub(crate) fn follows_from_outage(problem: &TrustProblem) -> bool {
 pub(crate) fn follows_from_garbage(problem: &TrustProblem) -> bool {
     matches!(
         problem.kind,
-        Untrusted::UndecidedCheck | Untrusted::FailedFinalReads | Untrusted::UnreadWrites | Untrusted::MissingValues
+        Untrusted::UndecidedCheck
+            | Untrusted::NoRecovery
+            | Untrusted::FailedFinalReads
+            | Untrusted::UnreadWrites
+            | Untrusted::MissingValues
     )
 }
 

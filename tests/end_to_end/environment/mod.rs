@@ -32,7 +32,7 @@ while timer.is_alive(): os.sched_yield()";
 }
 
 #[test]
-fn an_exit_at_the_start_while_another_node_is_down_is_unknown_and_points_to_restart() {
+fn an_exit_at_the_start_while_another_node_is_down_is_no_crash_and_points_to_restart() {
     const NEEDS_N1: &str = "
 import os, socket
 if os.path.exists('started') and os.getcwd().endswith('n2/data'): socket.create_connection(('n1', 8000))
@@ -41,7 +41,8 @@ open('started', 'w')";
         let (_folder, server) = server_with(NEEDS_N1);
         let kills = [(0.2, 1.5, "kill", "target = 'n1'"), (0.4, 0.2, "kill", "target = 'n2'")];
         let run = scheduled(&format!("{server} --simulate --nodes 2 --clients 2 --time-limit 2s"), &kills);
-        run.expect_verdict("unknown", 2);
+        // The nodes don't replicate their data, so the run has other failures.
+        assert!(!run.verdict()["failures"].to_string().contains("crash"), "{}", run.output);
         let verdict = run.verdict().to_string();
         assert!(verdict.contains("while n1 was unavailable") && verdict.contains("`restart`"), "{}", run.output);
     }

@@ -362,7 +362,9 @@ impl Shared {
     /// The same, but without the processes that our init has replaced.
     fn log_of_process(&self) -> String {
         let mut log = self.log_of_incarnation();
-        log.split_off(log.rfind(RestartRule::LOG_MARK).unwrap_or(0))
+        // The last line may already announce the successor of this process.
+        let last_line = log.trim_end().rfind('\n').unwrap_or(0);
+        log.split_off(log[..last_line].rfind(RestartRule::LOG_MARK).unwrap_or(0))
     }
 
     fn report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, frames: &[String]) {

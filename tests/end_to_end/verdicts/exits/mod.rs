@@ -211,6 +211,22 @@ fn the_process_of_a_connection_that_times_out_is_no_certain_crash() {
 }
 
 #[test]
+fn rounds_aim_their_crashes_at_a_node_that_allows_them() {
+    if cfg!(target_arch = "x86_64") && has(&[PYTHON]) {
+        // Only `api` serves requests, so it is the node that the rounds would choose first.
+        let roles =
+            "role = [{ name = 'db', nodes = 1, clients = false }, { name = 'api', nodes = 1, faults = ['pause'] }]";
+        let project = Project::new(&format!("{roles}\n{}", process("correct")));
+        let run =
+            Run::by(project.command(), &split("--simulate --scenario aimed-crashes --nemesis kill --time-limit 5s"));
+        let verdict = run.verdict();
+        let played = run.read("observations.json");
+        assert!(verdict["statistics"]["faults"]["kill"]["injected"].as_u64() > Some(0), "{}", run.output);
+        assert!(played.contains("kill n1") && !played.contains("kill n2"), "{played}");
+    }
+}
+
+#[test]
 fn the_commands_of_a_start_script_may_fail() {
     let script = format!("ls missing; (sleep 4; exit 1) & (sleep 4; exec ls missing) & {PYTHON} $0 correct");
     let project = Project::new(&format!("nodes = 1\ncommand = ['sh', '-c', '{script}', './server.py']"));

@@ -38,7 +38,11 @@ def add(key, element):
         os._exit(0)
     if BEHAVIOR == "forks-with-timeout" and adds == 15:
         time.sleep(1.2)
-        raise TimeoutError("the client is silent")
+        try:
+            raise TimeoutError("the client is silent")
+        except TimeoutError:
+            traceback.print_exc()
+            os._exit(1)
     if BEHAVIOR == "young-worker-crashes":
         # The master replaces each worker after one write.
         os._exit(1 if os.path.getsize("workers") == 20 else 0)
