@@ -1,6 +1,7 @@
 //! Separates the errors that no program chooses from the ways in which a program gives up.
 
 use super::{Trace, find_traces, starts_with_any};
+use crate::error_line::is_exit_notice;
 use crate::exit::Exit;
 use crate::io_error::quotes_io_error;
 use crate::logged_error::{THREAD_EXIT, is_programming_error};
@@ -70,7 +71,10 @@ impl Defect {
             return Some(Self::Trap.or_bus_error(&lines[start..]));
         }
         let traces = find_traces(&lines);
-        let fatal = traces.iter().rfind(|trace| trace.explains(exit) && !trace.is_consequence)?;
+        // A handler of Go may log the panic and exit. Other runtimes print the same trace for an exception that is harmless.
+        let is_last_output = |trace: &Trace| lines[trace.lines.end..].iter().all(|line| is_exit_notice(line));
+        let is_fatal = |trace: &Trace| trace.explains(exit) || (is_runtime_panic(trace) && is_last_output(trace));
+        let fatal = traces.iter().rfind(|trace| is_fatal(trace) && !trace.is_consequence)?;
         Self::of_trace(fatal, &lines)
     }
 

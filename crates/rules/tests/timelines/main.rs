@@ -225,7 +225,7 @@ fn goals_add_up_over_a_search() {
 #[test]
 fn no_other_run_makes_up_for_a_broken_observation() {
     check_search(
-        &["0-9 n1 add ok", "0-9 n1 add ok; 3-4 n1 read nonsense"],
+        &["0-9 n1 add ok", "0-9 n1 add ok; 0-9 n1 read ok; 3-4 n1 read nonsense"],
         expect![[r#"
         unknown: 1 valid, 0 invalid, 1 unknown of 2 runs
         A response was invalid: invalid-response: <html>."#]],
