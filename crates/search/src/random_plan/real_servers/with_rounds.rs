@@ -52,7 +52,9 @@ pub(super) fn plan(scenario: &Scenario, options: &TestOptions, seed: u64, rng: R
     if !allows_gates && plan.nemesis.contains(&FaultKind::Partition) {
         return Err(impossible("it closes gates, but partitions are not allowed in this run"));
     }
-    if let Some(first) = plan.rounds.first_mut()
+    // Before its first start, there is no server for the load.
+    let first_with_server = usize::from(plan.starts_nodes_in_round());
+    if let Some(first) = plan.rounds.get_mut(first_with_server)
         && options.rate.is_some()
     {
         first.steps.insert(0, RoundStep::SteadyLoad { on: true });

@@ -67,7 +67,7 @@ fn build(draft: &mut Draft) {
 fn may_crash_first_start(draft: &Draft) -> bool {
     let plan = &draft.plan;
     let is_allowed = plan.system.abilities().configuration.disk_behaviors().contains(&DiskBehavior::UnsyncedFirstStart);
-    let has_idle_clients = plan.has_stateless_clients() && !draft.has_fixed_load && !plan.has_invariants();
+    let has_idle_clients = plan.has_stateless_clients() && !plan.has_invariants();
     let is_first = draft.rounds.is_empty() && plan.initial_data.is_empty();
     is_allowed && is_first && has_idle_clients && plan.nodes == 1
 }
