@@ -45,9 +45,12 @@ impl<'a> Merger<'a> {
                 let name = name.as_str().unwrap_or_default();
                 *service = extended.map_err(|problem| format!("services.{name}.extends: {problem}"))?;
             }
+            let mut all_included = Value::Null;
             for include in into_list(remove(&mut root, "include")) {
-                let included = self.include(&include, folder, depth + 1);
-                merge(&mut project, included?, "");
+                let included = self.include(&include, folder, depth + 1)?;
+                reject_conflicts(&all_included, &included)?;
+                merge(&mut all_included, included.clone(), "");
+                merge(&mut project, included, "");
             }
             merge(&mut project, root, "");
         }
@@ -169,6 +172,19 @@ impl<'a> Merger<'a> {
         }
         Ok(())
     }
+}
+
+/// Included files are independent projects, so none overrides another one. Two of them may include the same third one.
+fn reject_conflicts(earlier: &Value, included: &Value) -> Result<(), String> {
+    for (name, service) in included["services"].as_mapping().into_iter().flatten() {
+        if earlier["services"].get(name).is_some_and(|other| other != service) {
+            let name = name.as_str().unwrap_or_default();
+            return Err(format!(
+                "two files in `include` both define the service {name}, in different ways: rename one of them"
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn parse(text: &str) -> Result<Value, yaml_serde::Error> {

@@ -187,6 +187,15 @@ fn extended_included_and_override_files_are_merged() {
 }
 
 #[test]
+fn included_files_may_only_share_a_service_that_is_the_same() {
+    let compose = "include: [a.yaml, b.yaml]";
+    let database = "services: { db: { image: a, expose: [80] } }";
+    assert!(load(compose, &[("a.yaml", database), ("b.yaml", database)]).is_ok());
+    let error = load(compose, &[("a.yaml", database), ("b.yaml", "services: { db: { image: b } }")]).unwrap_err();
+    assert!(error.contains("both define the service db"), "{error}");
+}
+
+#[test]
 fn members_may_have_ports_of_their_own() {
     let compose = "services: { a1: { image: a, ports: [9, 80] }, a2: { image: a, ports: [9, 81] }, a3: { image: a } }";
     let roles = load(compose, &[]).unwrap().roles;
