@@ -189,7 +189,8 @@ fn commands_before_healing(run: &FinishedRun, faults: &[FaultInterval]) -> Optio
 fn of_targets(run: &FinishedRun, kind: FaultKind, faults: &[FaultInterval]) -> Vec<Goal> {
     let servers = run.plan.layout().servers;
     let mut faults = of_kind(faults, kind);
-    faults.retain(|fault| fault.took_effect());
+    // A power loss also kills a node that has no data to lose.
+    faults.retain(|fault| fault.took_effect() || (kind == FaultKind::Power && fault.has_halted_nodes()));
     if kind.info().participle.is_none() || faults.is_empty() || servers == 1 {
         return Vec::new();
     }

@@ -223,6 +223,12 @@ fn goals_add_up_over_a_search() {
 }
 
 #[test]
+fn a_node_without_data_has_lost_power_too() {
+    let file = verdict(&record("0-9 n1 add ok; 2-3 n1 fault power; 5-6 n2 idle-fault power; 0-9 n3 read ok"));
+    assert!(file.not_tested.contains(&"n3 was never without power".to_owned()), "{:?}", file.not_tested);
+}
+
+#[test]
 fn no_other_run_makes_up_for_a_broken_observation() {
     check_search(
         &["0-9 n1 add ok", "0-9 n1 add ok; 0-9 n1 read ok; 3-4 n1 read nonsense"],
