@@ -14,7 +14,7 @@ TEST_SYSTEMS = etcd zookeeper etcd@3.4 postgres redis redis@7.0
 SLOW_TEST_SYSTEMS = nats consul valkey
 LARGE_TEST_SYSTEMS = hdfs rabbitmq galera kafka mongodb
 
-.PHONY: demo install dist test test-unit test-all test-slow test-large prepare-tests known-servers oracle test-systems bug-benchmark rerun-bugs bench screenshots lint deny docs lint-pipelines fuzz mutants packages build try-readme
+.PHONY: demo install dist test test-unit test-all test-slow test-large prepare-tests known-servers oracle test-systems bug-benchmark rerun-bugs bench screenshots lint deny docs lint-pipelines fuzz mutants packages build build-dist try-readme
 
 demo: packages
 	$(CARGO) run --profile demo -- test raft --out results
@@ -23,10 +23,10 @@ demo: packages
 PREFIX ?= /usr/local
 INSTALL = $(shell mkdir -p $(PREFIX) 2> /dev/null && [ -w $(PREFIX) ] || echo sudo) install -D
 
-install: packages build
-	target/release/rashomon man > target/rashomon.1
-	target/release/rashomon completions bash > target/rashomon.bash
-	$(INSTALL) target/release/rashomon $(PREFIX)/bin/rashomon
+install: packages build-dist
+	target/dist/rashomon man > target/rashomon.1
+	target/dist/rashomon completions bash > target/rashomon.bash
+	$(INSTALL) target/dist/rashomon $(PREFIX)/bin/rashomon
 	$(INSTALL) -m 644 target/rashomon.1 $(PREFIX)/share/man/man1/rashomon.1
 	$(INSTALL) -m 644 target/rashomon.bash $(PREFIX)/share/bash-completion/completions/rashomon
 	@command -v rashomon > /dev/null || echo 'Add $(PREFIX)/bin to your PATH.'
@@ -44,8 +44,8 @@ dist: packages $(LICENSES) target/tools/bin/maturin
 	tools/scripts/test-packages
 
 # Only the Debian package, without tests.
-deb: $(LICENSES) build
-	tools/scripts/deb target/release/rashomon dist
+deb: $(LICENSES) build-dist
+	tools/scripts/deb target/dist/rashomon dist
 
 # Compares a build for arm64, under QEMU, with one for x86-64.
 test-arm64:
@@ -166,10 +166,10 @@ rerun-bugs: packages build $(NEW_GO)
 # The benchmarks in Rust. One command for all of them compiles their dependencies only once.
 BENCHES = --bench=* $(addprefix --package rashomon-,checker history kv raft server)
 
-# The measurements with a browser are tests, which start the release build.
-bench: build prepare-tests
+# The measurements with a browser are tests, which start the binary of the packages.
+bench: build-dist prepare-tests
 	tools/scripts/packages wrk
-	$(CARGO) bench $(BENCHES) --no-run
+	$(CARGO) bench --profile dist $(BENCHES) --no-run
 	BENCHES='$(BENCHES)' tools/scripts/bench
 
 # Renews the pictures in docs/images.
@@ -247,8 +247,13 @@ lint-pipelines: $(TOOLS) $(ACTIONLINT)
 	target/tools/bin/check-jsonschema --builtin-schema vendor.gitlab-ci docs/ci/gitlab.yml docs/ci/gitlab-shards.yml
 	target/tools/bin/kubernetes-validate --strict docs/ci/kubernetes.yaml
 
+# For daily work: optimized, and fast to build again after an edit.
 build:
 	$(CARGO) build --release --locked
+
+# For users: smaller, with link-time optimization.
+build-dist:
+	$(CARGO) build --profile dist --locked
 
 # Installs what the sandbox and `rashomon install` need.
 packages:

@@ -69,8 +69,8 @@ runs:
           exit 1
         fi
         cd "$GITHUB_ACTION_PATH"
-        cargo build --release --locked --target-dir target
-        install target/release/rashomon "$FOLDER"
+        cargo build --profile dist --locked --target-dir target
+        install target/dist/rashomon "$FOLDER"
     # Saved at once, because actions/cache saves nothing if the test fails.
     - name: Save the build
       if: steps.build.outcome == 'success'

@@ -10,6 +10,8 @@ from pathlib import Path
 from cases import ROOT
 
 CACHE = ROOT / "target/bug-benchmark"
+# Both sides must be optimized alike, also if the baseline is a commit whose release profile has link-time optimization.
+RELEASE_PROFILE = ('lto="off"', "incremental=true", "codegen-units=256")
 
 
 def stable_copy(binary):
@@ -30,13 +32,20 @@ def baseline_binary(path_or_commit, is_debug):
     commit = subprocess.run(command, cwd=ROOT, capture_output=True, text=True).stdout.strip()
     if not commit:
         raise OSError(f"the baseline {path_or_commit} is neither a file nor a commit")
-    sources = CACHE / commit
+    profile, folder = ("dev", "debug") if is_debug else ("release", "release")
+    binary = CACHE / commit / folder / "rashomon"
+    if binary.exists():
+        return binary
+    # All baselines share one checkout and its target folder, so each only compiles what differs from the last one.
+    sources = CACHE / "sources"
     if not sources.exists():
         subprocess.run(["git", "clone", "--quiet", "--shared", "--no-checkout", ROOT, sources], check=True)
     subprocess.run(["git", "checkout", "--quiet", "--detach", commit], cwd=sources, check=True)
-    profile, folder = ("dev", "debug") if is_debug else ("release", "release")
-    subprocess.run(["cargo", "build", "--locked", "--profile", profile, "--target-dir", "target"], cwd=sources, check=True)
-    return sources / "target" / folder / "rashomon"
+    build = ["cargo", "build", "--locked", "--profile", profile, "--target-dir", "target"]
+    subprocess.run([*build, *(f"--config=profile.release.{setting}" for setting in RELEASE_PROFILE)], cwd=sources, check=True)
+    binary.parent.mkdir(parents=True, exist_ok=True)
+    Path(shutil.copy(sources / "target" / folder / "rashomon", binary.with_suffix(".new"))).rename(binary)
+    return binary
 
 
 def install(binary, system):
