@@ -51,6 +51,23 @@ fn a_lock_service_is_tested_through_its_http_api() {
 }
 
 #[test]
+fn a_lease_must_expire() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+        return;
+    }
+    for (lease, signature) in [("1e9", "liveness: unexpired lease"), ("100", "liveness: unexpired lease: late")] {
+        let folder = tempfile::tempdir().unwrap();
+        let server = fs::read_to_string("examples/python/locks.py").unwrap();
+        fs::write(folder.path().join("locks.py"), server.replace("now + ttl", &format!("now + {lease}"))).unwrap();
+        let description = folder.path().join("locks.toml");
+        fs::copy("examples/python/locks.toml", &description).unwrap();
+        // Clients abandon some of their locks even without faults.
+        let run = Run::in_virtual_time(&format!("{} --nemesis none --rate 200 --time-limit 5s", description.display()));
+        assert_eq!(run.verdict()["failures"][0]["signature"], signature, "{}", run.output);
+    }
+}
+
+#[test]
 fn the_lock_service_survives_power_losses_because_it_syncs() {
     if cfg!(target_arch = "x86_64") && has(&["python3"]) && has_fuse() {
         let faults = [3.0, 6.0, 9.0].map(|at| (at, 0.1, "power:unsynced", ""));

@@ -77,7 +77,8 @@ fn a_server_that_ignores_sigterm_was_not_tested() {
     if has(&["python3"]) {
         let run = stop_twice(&SERVER.replace("signal.SIGTERM, shut_down", "signal.SIGTERM, signal.SIG_IGN"));
         assert_ne!(run.verdict()["verdict"], "valid");
-        assert!(run.history().contains("n1 still ran 10 s after SIGTERM"));
+        assert!(run.history().contains("s after SIGTERM and was killed"));
+        assert!(!run.verdict()["trust_problems"].to_string().contains("may hang"), "{}", run.output);
     }
 }
 

@@ -76,6 +76,12 @@ fn run(behavior: &str, clients: &str, options: &str) -> Run {
 
 fn run_server(source: &str, behavior: &str, clients: &str, options: &str) -> Run {
     let folder = tempfile::tempdir().unwrap();
+    let path = describe(&folder, source, behavior, clients);
+    Run::in_virtual_time(&format!("{path} --clients 6 --rate 100 --nemesis none {options}"))
+}
+
+/// Returns the path of the description.
+fn describe(folder: &tempfile::TempDir, source: &str, behavior: &str, clients: &str) -> String {
     fs::write(folder.path().join("server.py"), source).unwrap();
     let description = format!(
         r#"name = "store"
@@ -87,8 +93,7 @@ command = ["{PYTHON}", "./server.py", "{{{{ name }}}}", "{{{{ ip }}}}", "{behavi
     );
     let path = folder.path().join("store.toml");
     fs::write(&path, description).unwrap();
-    let load = "--clients 6 --rate 100 --nemesis none";
-    Run::in_virtual_time(&format!("{} {load} {options}", path.display()))
+    path.display().to_string()
 }
 
 /// Expects a violation with this headline, and none of the wrong texts in the output.
@@ -207,6 +212,18 @@ fn a_broken_node_does_not_pass_as_a_follower() {
         let run = run("leader-and-403", HTTP, "--workload set");
         run.expect_verdict("unknown", 2);
         assert!(run.verdict()["reason"].to_string().contains("always failed on n3"), "{}", run.output);
+    }
+}
+
+#[test]
+fn a_node_must_serve_again_what_all_nodes_served_before_the_faults() {
+    for (kind, problem) in [("reads", "n3 no longer serves reads"), ("writes", "n3 no longer accepts writes")] {
+        if has(&[PYTHON]) {
+            let folder = tempfile::tempdir().unwrap();
+            let path = describe(&folder, include_str!("recovery_server.py"), &format!("n3-rejects-{kind}"), HTTP);
+            let options = format!("{path} --simulate --workload set --nodes 3 --clients 6 --rate 100 --time-limit 4s");
+            expect_violation(&scheduled(&options, &[(2.0, 0.2, "kill", "target = 'n3'")]), problem, &[]);
+        }
     }
 }
 

@@ -11,11 +11,13 @@ leader           only the leader serves: first n2, later n1
 leader-forgets   the same, and n1 lacks the first write
 leader-and-NNN   the same as leader, but later n3 answers with this status and another error
 stuck            all nodes serve, but reads and writes hang on n2 when it is no longer the leader
+n3-rejects-KIND  all nodes serve, but after its restart n3 rejects `reads` or `writes`
 gone             all requests fail, because the table is gone
 """
 
 import itertools
 import json
+import os
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
@@ -25,6 +27,8 @@ node, ip, behavior = sys.argv[1:]
 log = open("../../shared.log", "ab", buffering=0)
 unread = open("../../shared.log")
 writes = []
+was_restarted = os.path.exists("started")
+open("started", "w").close()
 reads = itertools.count()
 # By the name of each open snapshot: the writes that it shows.
 snapshots = {}
@@ -64,6 +68,8 @@ def respond(key, body):
         return 410, "no such table"
     if has_begun and behavior.startswith("leader-and-") and node == "n3":
         return int(behavior[-3:]), "corrupt"
+    if was_restarted and (behavior, node) == ("n3-rejects-writes" if body else "n3-rejects-reads", "n3"):
+        return 403, "not now"
     leader = "n1" if has_begun else "n2"
     if key == "/leader":
         return 200, node == leader

@@ -3,6 +3,7 @@
 It only uses modules that load fast, because the tests start it hundreds of times.
 """
 
+import _signal
 import _socket
 import os
 import select
@@ -13,15 +14,42 @@ STALL = sys.argv[1]
 WRITES_BEFORE_STALL = 12
 # All clients have connected by then.
 WRITES_BEFORE_DEAD_LISTENER = 40
+LATE_SECONDS = 40
 is_first_start = not os.path.exists("log")
 log = os.open("log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
 os.fsync(log)
 os.fsync(os.open(".", os.O_RDONLY))
 request_numbers = iter(range(sys.maxsize))
 writes = [line.split() for line in open("log")]
+late_since = {}
+
+
+def is_late():
+    """True from its first call until LATE_SECONDS have passed."""
+    return time.monotonic() < late_since.setdefault(STALL, time.monotonic()) + LATE_SECONDS
+
+
+def shut_down(*_):
+    if STALL == "exit-ignored":
+        return
+    if STALL == "exit-after-clients":
+        listener.close()
+        for connection in buffers:
+            try:
+                while connection.recv(4096):
+                    pass
+            except ConnectionError:
+                pass
+    else:
+        select.select([], [], [], LATE_SECONDS if STALL == "exit-late" else None)
+    os._exit(0)
 
 
 def is_stalled(method, key):
+    if STALL == "restart-errors":
+        return not is_first_start and method != "GET"
+    if STALL == "late-restart-errors":
+        return not is_first_start and method != "GET" and is_late()
     if not is_first_start or len(writes) < WRITES_BEFORE_STALL:
         return False
     if STALL == "closes-port":
@@ -31,6 +59,10 @@ def is_stalled(method, key):
     if STALL == "every-third":
         return next(request_numbers) % 3 == 0
     is_write = method != "GET"
+    if STALL == "slower" and is_write:
+        time.sleep(1)
+    if STALL.startswith("late-"):
+        return is_write and is_late()
     is_last_key = key == writes[WRITES_BEFORE_STALL - 1][1]
     stalled = {"all": True, "reads": not is_write, "writes": is_write, "errors": is_write, "one-key": is_write and is_last_key}
     stalled["one-key-errors"] = stalled["one-key"]
@@ -67,6 +99,8 @@ def receive(connection):
             connection.sendall(f"HTTP/1.1 {status} -\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
 
 
+if STALL.startswith("exit-"):
+    _signal.signal(_signal.SIGTERM, shut_down)
 listener = _socket.socket()
 listener.setsockopt(_socket.SOL_SOCKET, _socket.SO_REUSEADDR, 1)
 listener.bind(("", 8000))

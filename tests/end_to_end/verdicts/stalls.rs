@@ -149,6 +149,53 @@ fn a_backlog_is_no_stall() {
     }
 }
 
+fn signatures(stall: &str, schedule: &[Fault]) -> Vec<String> {
+    let project = tempfile::tempdir_in("/var/tmp").unwrap();
+    let verdict: VerdictFile = serde_json::from_value(run(&project, SET, stall, schedule).verdict()).unwrap();
+    verdict.failures.iter().map(|failure| failure.signature.as_str().to_owned()).collect()
+}
+
+#[test]
+fn a_server_that_has_suddenly_become_slow_has_not_stalled() {
+    for schedule in [&[KILL], &[("pause", 1, 1)]].into_iter().filter(|_| can_run()) {
+        assert_eq!(signatures("slower", schedule), [""; 0]);
+    }
+}
+
+#[test]
+fn requests_before_a_kill_are_late_or_never_served() {
+    if can_run() {
+        assert_eq!(signatures("late-writes", &[KILL]), ["liveness: stalled writes: late"]);
+        assert_eq!(signatures("late-errors", &[KILL]), ["liveness: failing writes: late"]);
+        assert_eq!(signatures("errors", &[KILL]), ["liveness: failing writes"]);
+    }
+}
+
+#[test]
+fn a_recovery_is_late_or_never_happens() {
+    if can_run() {
+        let last_kill = [("kill", 10, 1)];
+        assert_eq!(signatures("late-restart-errors", &last_kill), ["liveness: no recovery: late"]);
+        assert_eq!(signatures("restart-errors", &last_kill), ["liveness: no recovery"]);
+    }
+}
+
+#[test]
+fn only_a_shutdown_that_never_ends_is_a_finding() {
+    if !can_run() {
+        return;
+    }
+    let stop = [("stop", 7, 1)];
+    assert_eq!(signatures("exit-never", &stop), ["liveness: stalled shutdown"]);
+    assert_eq!(signatures("exit-ignored", &stop), [""; 0]);
+    for behavior in ["exit-late", "exit-after-clients"] {
+        let project = tempfile::tempdir_in("/var/tmp").unwrap();
+        let run = run(&project, SET, behavior, &stop);
+        run.expect_verdict("valid", 0);
+        assert!(run.history().contains("n1 ended after SIGTERM"), "{behavior}");
+    }
+}
+
 #[test]
 fn the_saved_record_gives_the_same_verdict_again() {
     if !can_run() {

@@ -11,6 +11,9 @@ use rashomon_plan::Plan;
 use super::MIN_ATTEMPTS;
 use super::request::{Reply, Request};
 
+/// Once each node has had this many successes, a failure is no sign of a follower. It may be the start of a bug that needs no fault.
+const CONCLUSIVE_SUCCESSES: u64 = 20;
+
 /// Which requests every node of a cluster has served before the first fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ServedEverywhere {
@@ -35,6 +38,12 @@ struct Replies {
     has_failure: bool,
 }
 
+impl Replies {
+    fn nodes_with(&self, min_successes: u64) -> usize {
+        self.successes.values().filter(|successes| **successes >= min_successes).count()
+    }
+}
+
 impl Baseline {
     pub(super) fn new(plan: &Plan) -> Self {
         // A replaced member may come back in another role, such as a learner.
@@ -57,15 +66,14 @@ impl Baseline {
         };
         if reply.is_success() {
             *replies.successes.entry(request.node).or_default() += 1;
-        } else {
+        } else if replies.nodes_with(CONCLUSIVE_SUCCESSES) < self.nodes {
             replies.has_failure = true;
         }
     }
 
     pub(super) fn served_everywhere(&self) -> ServedEverywhere {
         let is_served = |replies: &Replies| {
-            let serving = replies.successes.values().filter(|successes| **successes >= MIN_ATTEMPTS).count();
-            self.nodes > 1 && serving == self.nodes && !replies.has_failure
+            self.nodes > 1 && replies.nodes_with(MIN_ATTEMPTS) == self.nodes && !replies.has_failure
         };
         ServedEverywhere { reads: is_served(&self.reads), writes: is_served(&self.writes) }
     }

@@ -181,14 +181,9 @@ impl Monitor {
     fn add_request(&mut self, request: Request, now: Time) -> (RequestId, Duration) {
         let mut extra_time = Duration::ZERO;
         if !self.silences.is_empty() {
-            let classes = RequestClass::all_of(&request);
-            for silence in classes.iter().filter_map(|class| self.silences.get(class)) {
-                if !self.has_ongoing_hang() {
-                    extra_time = extra_time.max(silence.extra_time(self.limit, now));
-                }
-            }
-            for proven in self.stalls.iter().filter(|proven| proven.class().is_some_and(|it| classes.contains(it))) {
-                extra_time = extra_time.max(proven.extra_time(now));
+            let of_proven = self.ongoing_hang().map(|proven| proven.extra_time(now));
+            for silence in RequestClass::all_of(&request).iter().filter_map(|class| self.silences.get(class)) {
+                extra_time = extra_time.max(of_proven.unwrap_or_else(|| silence.extra_time(self.limit, now)));
             }
         }
         if self.measures_server(&request) {
@@ -287,7 +282,7 @@ impl Monitor {
         let is_repetition = self.stalls.iter().any(|earlier| {
             let is_similar =
                 earlier.stall.requests == proven.stall.requests && earlier.stall.symptom == proven.stall.symptom;
-            is_similar && earlier.stall.end.is_some() && !earlier.stall.is_ongoing
+            is_similar && matches!(earlier.stall.end, Some(WaitEnd::Never(_)))
         });
         self.has_overtime && proven.can_be_awaited() && self.has_worked(&proven.service) && !is_repetition
     }
@@ -401,7 +396,11 @@ impl Monitor {
     /// Whether requests are proven to hang, and still do.
     #[must_use]
     pub fn has_ongoing_hang(&self) -> bool {
-        self.stalls.iter().any(|proven| proven.stall.is_ongoing && proven.hang.is_some())
+        self.ongoing_hang().is_some()
+    }
+
+    fn ongoing_hang(&self) -> Option<&ProvenStall> {
+        self.stalls.iter().find(|proven| proven.stall.is_ongoing && proven.hang.is_some())
     }
 
     /// Since when no fault is active.
@@ -541,7 +540,8 @@ impl Monitor {
         let slowest = self.working.get(&Service::of_node(request));
         // The clients have gone on sending during the proof, so even a longer one may not outlast the backlog.
         let may_have_backlog = evidence.time_for_proof(self.limit) > self.limit;
-        if may_have_backlog || slowest.is_some_and(|slowest| *slowest * 2 >= evidence.longest_wait) {
+        let was_slow = self.stalls.iter().any(ProvenStall::was_only_slow);
+        if may_have_backlog || was_slow || slowest.is_some_and(|slowest| *slowest * 2 >= evidence.longest_wait) {
             stall.excuse = Some(StallExcuse::SlowRequests);
         }
         stall
@@ -549,6 +549,10 @@ impl Monitor {
 
     /// `progress_at` is `None` if the requests only get errors now, or are no longer sent.
     fn end_silence(&mut self, class: &RequestClass, progress_at: Option<Time>) -> Option<Silence> {
+        if self.ongoing_hang().is_some_and(|proven| proven.class() == Some(class)) && progress_at.is_some() {
+            // The requests that hung with these may be next in line.
+            self.silences.values_mut().for_each(|silence| silence.evidence = None);
+        }
         for proven in self.stalls.iter_mut().filter(|proven| proven.class() == Some(class)) {
             match progress_at {
                 Some(now) => proven.end_late(now),

@@ -57,6 +57,11 @@ impl ProvenStall {
         self.hang.as_ref().map(|hang| &hang.class)
     }
 
+    /// Whether it has ended, and the speed of the server explains it.
+    pub(super) fn was_only_slow(&self) -> bool {
+        self.stall.end.is_some_and(WaitEnd::is_late) && self.stall.excuse == Some(StallExcuse::SlowRequests)
+    }
+
     /// Whether waiting could change what this stall means.
     pub(super) fn can_be_awaited(&self) -> bool {
         // If only some workers hang, a response shows nothing.
@@ -83,7 +88,7 @@ impl ProvenStall {
         }
     }
 
-    /// How much longer a request of this class waits. As before the proof, the wait doubles.
+    /// How much longer the requests wait that get no response. As before the proof, the wait doubles.
     pub(super) fn extra_time(&self, now: Time) -> Duration {
         let State::Awaited { until } = self.state else { return Duration::ZERO };
         let remaining = elapsed(now, until).saturating_sub(TIME_FOR_LAST_ATTEMPTS);

@@ -90,7 +90,7 @@ fn other_nodes_do_not_hide_a_stall() {
         "0-20 n1 add ok; 0-2 n2 read ok; 2-12 n2 read timeout; 14-20 n2 read ok",
         expect![[r#"
         invalid
-        [liveness: stalled reads] reads like `read empty` got no response on n2 for 5.00 s, although no fault was active"#]],
+        [liveness: stalled reads: late] reads like `read empty` got no response on n2 for 5.00 s, although no fault was active"#]],
     );
 }
 
@@ -101,7 +101,7 @@ fn a_fault_explains_timeouts_until_ready_s_after_its_end() {
         "0-6 n1 add ok; 6-20 n1 fault pause; 6-27 n1 add timeout; 27-30 n1 add ok",
         expect![[r#"
         invalid
-        [liveness: stalled writes] writes like `add 241 to s` got no response on n1 for 5.00 s, although no fault was active"#]],
+        [liveness: stalled writes: late] writes like `add 241 to s` got no response on n1 for 5.00 s, although no fault was active"#]],
     );
 }
 

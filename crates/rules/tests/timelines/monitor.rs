@@ -143,6 +143,23 @@ fn a_key_that_hung_during_a_fault_is_tried_again() {
 }
 
 #[test]
+fn a_restart_waits_for_a_failover_that_is_slower_than_the_earlier_ones() {
+    let mut clients = Clients { monitor: Monitor::new(&record("0-1 n3 add ok").plan), now: Time(0) };
+    clients.send(1, &add("a"), Reply::Success, 1);
+    for is_first_failover in [true, false] {
+        clients.monitor.set_disturbance(Disturbance { may_block: true, ..Disturbance::default() }, clients.now);
+        clients.send(1, &add("a"), Reply::Timeout, 1000);
+        clients.monitor.set_disturbance(Disturbance::default(), clients.now);
+        clients.send(1, &add("a"), Reply::Timeout, 400);
+        assert!(!clients.postpones_restart());
+        clients.send(1, &add("a"), Reply::Timeout, 400);
+        assert_eq!(clients.postpones_restart(), is_first_failover);
+        clients.send(1, &add("a"), Reply::Success, 1);
+        assert!(!clients.postpones_restart());
+    }
+}
+
+#[test]
 fn a_dequeue_may_only_wait_if_the_server_waits_for_elements() {
     let dequeue = Call::Dequeue { key: "q".into() };
     for (reply, latency_ms, is_suspicious) in

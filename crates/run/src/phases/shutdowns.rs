@@ -65,7 +65,9 @@ impl<'a> Shutdowns<'a> {
             if !matches!(end, Some(WaitEnd::Never(_))) {
                 return Ok(());
             }
-        } else if self.activity(node).await? != Activity::Serving {
+        } else if self.activity(node).await? == Activity::Serving {
+            return Ok(());
+        } else {
             let mut retries = Retries::within(run.plan.system.info().ready_deadline);
             while !run.is_broken() && retries.wait().await {}
         }

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::new_connections::ConnectionTests;
 use super::overload::Overload;
+use super::overtime::Overtime;
 use super::repeated_requests::{Repeater, can_repeat};
 use super::shutdowns::Shutdowns;
 use super::{POLL_INTERVAL, Run};
@@ -126,7 +127,7 @@ impl<'a> StallWatch<'a> {
     /// The recovery only sends some types of requests, so the clients go on until all have a response.
     pub(super) async fn check_at_end(&self) {
         self.waiting_since.set(Some(self.now()));
-        self.wait_while_suspected(Checkpoint::EndOfWorkload).await;
+        self.await_outcome(Checkpoint::EndOfWorkload).await;
     }
 
     /// Returns whether a request was sent again, and has succeeded.
@@ -221,11 +222,26 @@ impl<'a> StallWatch<'a> {
     /// Ends with a response, or after about `ready_s` with the proof. A fault that could not be ended allows no proof.
     async fn wait_while_suspected(&self, checkpoint: Checkpoint) {
         let mut interval = POLL_INTERVAL;
-        while self.is_suspected(checkpoint) && self.monitor(|monitor, _| monitor.healed_at().is_some()) {
+        while self.is_suspected(checkpoint) && self.is_healed() {
             sleep(interval).await;
             interval = REFRESH_INTERVAL.min(interval * 2);
         }
-        self.await_proven_stalls().await;
+    }
+
+    /// If a stall ends late, other requests may still hang.
+    async fn await_outcome(&self, checkpoint: Checkpoint) {
+        self.wait_while_suspected(checkpoint).await;
+        while self.needs_overtime()
+            && self.is_healed()
+            && let Some(overtime) = self.run.start_overtime()
+        {
+            self.await_proven_stalls(overtime).await;
+            self.wait_while_suspected(checkpoint).await;
+        }
+    }
+
+    fn is_healed(&self) -> bool {
+        self.monitor(|monitor, _| monitor.healed_at().is_some())
     }
 
     fn needs_overtime(&self) -> bool {
@@ -233,14 +249,9 @@ impl<'a> StallWatch<'a> {
     }
 
     /// Ends with a response, or after about five minutes.
-    async fn await_proven_stalls(&self) {
-        let is_healed = || self.monitor(|monitor, _| monitor.healed_at().is_some());
-        if !self.needs_overtime() || !is_healed() {
-            return;
-        }
-        let Some(overtime) = self.run.start_overtime() else { return };
+    async fn await_proven_stalls(&self, overtime: Overtime<'_>) {
         self.monitor(Monitor::start_overtime);
-        while overtime.can_go_on() && is_healed() && self.monitor(|monitor, now| monitor.is_in_overtime(now)) {
+        while overtime.can_go_on() && self.is_healed() && self.monitor(|monitor, now| monitor.is_in_overtime(now)) {
             sleep(REFRESH_INTERVAL).await;
         }
         self.monitor(Monitor::end_overtime);
@@ -337,7 +348,7 @@ impl StallCheck for StallWatch<'_> {
             self.are_disks_repaired.set(true);
             // A proof needs further requests, also in the middle of a round.
             let had_steady_load = self.run.workload.dispatcher.set_steady_load(true);
-            self.wait_while_suspected(checkpoint(step)).await;
+            self.await_outcome(checkpoint(step)).await;
             self.run.workload.dispatcher.set_steady_load(had_steady_load);
             self.are_disks_repaired.set(false);
         })
