@@ -74,13 +74,17 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     let is_rebuilt = !description["build"].is_null();
     let mut loaded =
         LoadedFiles { images: plan.images(), is_incomplete: opened.is_incomplete, ..LoadedFiles::default() };
+    let created_names = opened.created_names.iter().filter(|name| !name.is_in_container);
+    let created_names = BTreeSet::from_iter(created_names.filter_map(|name| without_parent_parts(&name.path)));
+    // A folder such as `plugins` may have only existed in the layer of the run. The user can still add a file to it.
+    let was_folder = |path: &Path| !path.exists() && created_names.contains(path) && names.relative(path).is_some();
     let mut files = BTreeSet::new();
     let mut listed_folders = BTreeMap::new();
     let mut tested = BTreeSet::new();
     for (path, reader) in paths {
         let path = python_source(&path).unwrap_or(path);
         let Some(path) = without_parent_parts(&path).filter(|path| is_input(path)) else { continue };
-        if path.is_dir() {
+        if path.is_dir() || was_folder(&path) {
             listed_folders.insert(path, reader);
             continue;
         }
