@@ -1,18 +1,31 @@
-//! Linux AIO, see io_submit(2). Each request is complete when it has been submitted, as it is in Linux without
-//! `O_DIRECT`.
+//! Linux AIO, see io_submit(2). A read, a write or a sync is complete when it has been submitted, as it is in Linux without
+//! `O_DIRECT`. A poll that has to wait is repeated whenever the program asks for results.
 
 use std::collections::VecDeque;
 
 use nix::errno::Errno;
 use nix::libc::{self, iocb, iovec, timespec};
+use nix::poll::PollFlags;
 
+use super::poll::Interest;
 use super::storage::is_synchronous;
-use super::{Action, Call, DONE, Handled, OnSignal, Ptr, Supervisor, Wait, nr, raw_error};
+use super::{Action, Call, DONE, Handled, OnSignal, Ptr, SharedFd, Supervisor, Wait, nr, raw_error};
 use crate::engine::clock::SCRATCH;
 use crate::sys::IoEvent;
 
-/// The results of a context that were not collected yet.
-pub(in crate::engine) type Completions = VecDeque<IoEvent>;
+/// The requests of a context whose results were not collected yet.
+#[derive(Default)]
+pub(in crate::engine) struct Completions {
+    results: VecDeque<IoEvent>,
+    /// In the order of their submission.
+    polls: Vec<WaitingPoll>,
+}
+
+struct WaitingPoll {
+    interest: Interest,
+    /// It still lacks its result.
+    event: IoEvent,
+}
 
 const MAX_CONTEXTS: u64 = 4096;
 
@@ -21,6 +34,7 @@ const IOCB_CMD_PREAD: u16 = 0;
 const IOCB_CMD_PWRITE: u16 = 1;
 const IOCB_CMD_FSYNC: u16 = 2;
 const IOCB_CMD_FDSYNC: u16 = 3;
+const IOCB_CMD_POLL: u16 = 5;
 const IOCB_CMD_PREADV: u16 = 7;
 const IOCB_CMD_PWRITEV: u16 = 8;
 const IOCB_FLAG_RESFD: u32 = 1;
@@ -33,7 +47,7 @@ impl Supervisor {
         // The id of a context must be a readable address. libaio makes system calls if it finds no ring there.
         let is_free = |context: &u64| !self.completions.contains_key(&(call.process, *context));
         let context = (SCRATCH..SCRATCH + MAX_CONTEXTS).find(is_free).ok_or(Errno::EAGAIN)?;
-        self.completions.insert((call.process, context), Completions::new());
+        self.completions.insert((call.process, context), Completions::default());
         call.memory.write(context_target, context)?;
         DONE
     }
@@ -73,14 +87,48 @@ impl Supervisor {
         if min > max || max.cast_signed() < 0 {
             return Err(Errno::EINVAL);
         }
-        let completions = self.completions.get_mut(&(call.process, context)).ok_or(Errno::EINVAL)?;
-        if completions.len() < min && self.clock.now() < until {
-            return Ok(Action::Wait(Wait::until(until, OnSignal::Fail)));
+        let files = self.repeat_polls(call, context)?;
+        let now = self.clock.now();
+        let results = &mut self.completions_of(call, context)?.results;
+        if results.len() < min && now < until {
+            return Ok(Action::Wait(Wait { files, ..Wait::until(until, OnSignal::Fail) }));
         }
-        let count = completions.len().min(max);
-        let events: Vec<IoEvent> = completions.drain(..count).collect();
+        let count = results.len().min(max);
+        let events: Vec<IoEvent> = results.drain(..count).collect();
         call.memory.write_array(target, &events)?;
         Ok(Action::Return(count as i64))
+    }
+
+    /// Only a poll can still be in progress. As in Linux, its result arrives like any other.
+    pub(super) fn io_cancel(&mut self, call: &mut Call, context: u64, request_address: u64) -> Handled {
+        self.repeat_polls(call, context)?;
+        let Completions { results, polls } = self.completions_of(call, context)?;
+        let index = polls.iter().position(|poll| poll.event.request_address == request_address).ok_or(Errno::EINVAL)?;
+        results.push_back(polls.remove(index).event);
+        self.wake_collectors(call, context);
+        Err(Errno::EINPROGRESS)
+    }
+
+    fn completions_of(&mut self, call: &Call, context: u64) -> Result<&mut Completions, Errno> {
+        self.completions.get_mut(&(call.process, context)).ok_or(Errno::EINVAL)
+    }
+
+    /// Completes the polls whose files are ready. Returns what the others wait for.
+    fn repeat_polls(&mut self, call: &Call, context: u64) -> Result<Vec<(SharedFd, PollFlags)>, Errno> {
+        let interests = Vec::from_iter(self.completions_of(call, context)?.polls.iter().map(|poll| poll.interest));
+        if interests.is_empty() {
+            return Ok(Vec::new());
+        }
+        let polled = self.poll_files(call, &interests);
+        let Completions { results, polls } = self.completions_of(call, context)?;
+        for (poll, found) in std::mem::take(polls).into_iter().zip(polled.events) {
+            if found.is_empty() {
+                polls.push(poll);
+            } else {
+                results.push_back(IoEvent { result: found.bits().into(), ..poll.event });
+            }
+        }
+        Ok(polled.files)
     }
 
     fn submit(&mut self, call: &mut Call, context: u64, entry: Ptr<u64>) -> Handled {
@@ -89,10 +137,19 @@ impl Supervisor {
         }
         let request_address = call.memory.read(entry)?;
         let request: iocb = call.memory.read(Ptr::new(request_address))?;
-        let action = self.execute_request(call, &request)?;
+        let event = IoEvent { data: request.aio_data, request_address, result: 0, second_result: 0 };
+        let action = if request.aio_lio_opcode == IOCB_CMD_POLL {
+            let interest = self.interest_of(call, &request)?;
+            let found = self.poll_files(call, &[interest]).events[0];
+            if found.is_empty() {
+                return self.add_waiting_poll(call, context, &request, WaitingPoll { interest, event });
+            }
+            Action::Return(found.bits().into())
+        } else {
+            self.execute_request(call, &request)?
+        };
         if let Action::Return(result) = action {
-            let event = IoEvent { data: request.aio_data, request_address, result, second_result: 0 };
-            self.completions.entry((call.process, context)).or_default().push_back(event);
+            self.completions_of(call, context)?.results.push_back(IoEvent { result, ..event });
             if request.aio_flags & IOCB_FLAG_RESFD != 0 {
                 let eventfd = self.descriptor(call, request.aio_resfd.cast_signed())?;
                 nix::unistd::write(eventfd, &1u64.to_le_bytes())?;
@@ -100,6 +157,27 @@ impl Supervisor {
             self.wake_collectors(call, context);
         }
         Ok(action)
+    }
+
+    fn interest_of(&mut self, call: &Call, poll: &iocb) -> Result<Interest, Errno> {
+        let fd = poll.aio_fildes.cast_signed();
+        self.descriptor(call, fd)?;
+        let events = u16::try_from(poll.aio_buf).map_err(|_| Errno::EINVAL)?;
+        if poll.aio_offset != 0 || poll.aio_nbytes != 0 || poll.aio_rw_flags != 0 {
+            return Err(Errno::EINVAL);
+        }
+        Ok(Interest { fd, events: PollFlags::from_bits_retain(events.cast_signed()) })
+    }
+
+    fn add_waiting_poll(&mut self, call: &Call, context: u64, request: &iocb, poll: WaitingPoll) -> Handled {
+        // Nothing would signal the eventfd while the program waits for that instead of the results.
+        if request.aio_flags & IOCB_FLAG_RESFD != 0 {
+            return Err(Errno::EINVAL);
+        }
+        self.completions_of(call, context)?.polls.push(poll);
+        // They must also wait for this file.
+        self.wake_collectors(call, context);
+        DONE
     }
 
     /// Makes the ordinary system call that does the same as the request.

@@ -95,7 +95,7 @@ table! {
         chmod 90, fchmod 91, fchmodat 268, mkdir 83, mkdirat 258, rmdir 84, unlink 87, unlinkat 263, rename 82,
         renameat 264, renameat2 316, link 86, linkat 265, symlink 88, symlinkat 266, copy_file_range 326,
         // async_io.rs
-        io_setup 206, io_destroy 207, io_submit 209, io_getevents 208,
+        io_setup 206, io_destroy 207, io_submit 209, io_getevents 208, io_cancel 210,
         // io_uring/
         io_uring_setup 425, io_uring_enter 426, io_uring_register 427,
         // message_queues.rs
@@ -153,8 +153,6 @@ table! {
     rejected {
         ENOSYS:
             clone3 435, rseq 334, futex_waitv 449, io_pgetevents 333, userfaultfd 323, perf_event_open 298, bpf 321;
-        EINVAL:
-            io_cancel 210;
         EPERM:
             ptrace 101, settimeofday 164, clock_settime 227, reboot 169, swapon 167,
             swapoff 168, acct 163, syslog 103, vhangup 153, iopl 172, ioperm 173, init_module 175, finit_module 313,

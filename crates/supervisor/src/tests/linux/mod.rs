@@ -21,7 +21,7 @@ const LACKS_FEATURE_STATUS: i32 = 77;
 /// `disks.rs` tests both. The third ends each program, and has no result.
 const NOT_COMPARED: [&str; 3] = ["control", "sync", "exit_group"];
 const NEVER_FAIL: [&str; 3] = ["alarm", "exit", "sched_yield"];
-const ALWAYS_FAIL: [&str; 2] = ["pause", "rt_sigsuspend"];
+const ALWAYS_FAIL: [&str; 3] = ["io_cancel", "pause", "rt_sigsuspend"];
 
 /// Defines a test for each program.
 macro_rules! areas {

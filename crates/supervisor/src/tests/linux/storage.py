@@ -2,10 +2,12 @@
 
 from harness import *
 import mmap
+import select
 
 MS_SYNC, SYNC_FILE_RANGE_WRITE = 4, 2
 FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE = 1, 2
 IOCB_CMD_PREAD, IOCB_CMD_PWRITE, IOCB_CMD_FSYNC, IOCB_FLAG_RESFD = 0, 1, 2, 1
+IOCB_CMD_POLL = 5
 
 
 def check_only_files_are_synced():
@@ -57,6 +59,33 @@ def check_asynchronous_requests_complete():
     keep_interrupting()
     call.io_getevents(context, 1, 1, event)
     call.io_destroy(context)
+    call.io_destroy(context)
+
+
+def check_asynchronous_polls_wait_and_can_be_canceled() -> None:
+    (reader, writer), event, context_target = os.pipe(), buffer(32), buffer(8)
+    call.io_setup(4, context_target)
+    [context] = unpack("q", context_target)
+
+    def collect(*timeout: object) -> None:
+        count = call.io_getevents(context, 1, 1, event, *timeout)
+        data, result = unpack("Q8xq", event)
+        # After a wait, Linux may also report POLLRDNORM.
+        show(count, data, result & (select.POLLIN | select.POLLOUT))
+
+    call.io_submit(context, 1, record("P", iocb(IOCB_CMD_POLL, writer, select.POLLOUT)))
+    collect()
+    request = iocb(IOCB_CMD_POLL, reader, select.POLLIN)
+    call.io_submit(context, 1, record("P", request))
+    collect(timespec(MOMENT))
+    call.io_cancel(context, request, event)
+    collect()
+    call.io_cancel(context, request, event)
+    call.io_submit(context, 1, record("P", request))
+    later(os.write, writer, b"x")
+    collect()
+    for wrong in (iocb(IOCB_CMD_POLL, BAD_FD, select.POLLIN), iocb(IOCB_CMD_POLL, reader, select.POLLIN, 1)):
+        call.io_submit(context, 1, record("P", wrong))
     call.io_destroy(context)
 
 
