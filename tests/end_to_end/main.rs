@@ -4,6 +4,7 @@ mod access;
 mod arguments;
 mod assembly;
 mod browser;
+mod budgets;
 mod bug_benchmark;
 mod bugs;
 mod built_in_systems;

@@ -27,7 +27,7 @@ fn error(system: &str, line: &str) -> Option<String> {
 fn a_command_has_all_options_that_were_given() {
     for line in [
         "simulate workload=set nemesis=kill nodes=3 clients=2 rate=5 time-limit=9s operation-deadline=20ms bug=RR-01",
-        "set=a=b binary=a=/bin/sh consistency=sequential disk-budget=2MiB keep-going",
+        "set=a=b binary=a=/bin/sh consistency=sequential run-budget=2.5 disk-budget=2MiB keep-going",
         "fault-target=one fault-duration=1s fault-gap=0s partition-clients fault-when=sync fault-overlap=2",
         "simulate kernel-behavior=small-buffers,many-cores",
         "hosts=a:1,b:1 resource=c:1 user=me tls-ca=ca ssh=a,b service=kv kill-command=a start-command=b",

@@ -61,6 +61,18 @@ fn each_kind_of_invalid_plan_has_its_own_error() {
 }
 
 #[test]
+fn plans_of_all_released_formats_keep_their_fields() {
+    for (version, run_budget) in [(3, "1"), (4, "2.5")] {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/search/plans/version-{version}.json"));
+        let plan = PlanFile::read(&path, &rashomon::BuiltInSystems).unwrap().plan;
+        assert_eq!(plan.run_budget.to_string(), run_budget);
+        let mut saved: serde_json::Value = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
+        saved["plan_version"] = rashomon_plan::PLAN_VERSION.into();
+        assert_eq!(serde_json::to_value(&plan).unwrap(), saved);
+    }
+}
+
+#[test]
 fn the_error_for_another_format_names_its_writer() {
     for version in [2, 99] {
         let text = error_message(
@@ -68,7 +80,7 @@ fn the_error_for_another_format_names_its_writer() {
             &format!(r#""plan_version": {version}, "rashomon_version": "9.9.9""#),
         );
         assert!(text.contains(&format!("it has plan_version {version},")), "{text}");
-        assert!(text.contains("reads only 3; it was created by rashomon 9.9.9"), "{text}");
+        assert!(text.contains("reads only 3 to 4; it was created by rashomon 9.9.9"), "{text}");
     }
 }
 

@@ -284,7 +284,7 @@ fn is_other_failure(run: &CampaignRun, combination: &Combination) -> bool {
         Some(KnownKind::Crash) => {
             combination.expect != Expectation::Valid && run.failures.iter().all(|failure| failure.signature.is_crash())
         }
-        Some(KnownKind::NoRecovery) => combination.expect == Expectation::Invalid,
+        Some(KnownKind::NoRecovery | KnownKind::Runaway) => combination.expect == Expectation::Invalid,
         _ => false,
     }
 }

@@ -66,6 +66,8 @@ pub struct Observations {
     pub stopped_at: Option<Time>,
     /// Why the harness could not continue.
     pub harness_error: Option<String>,
+    /// Which limit of its budget has ended the run, if no server is to blame.
+    pub over_budget: Option<String>,
     /// Followers, replicas and old keys after the recovery.
     pub final_state: FinalState,
     /// Why the cluster did not recover.

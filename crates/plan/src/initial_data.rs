@@ -106,6 +106,7 @@ impl Plan {
             nemesis: Some(Vec::new()),
             nodes: Some(self.nodes),
             clock_start: self.clock_start,
+            run_budget: self.run_budget,
             initial_data: Some(self.initial_data),
             ..TestOptions::new(self.system.clone())
         };

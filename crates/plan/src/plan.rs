@@ -14,11 +14,13 @@ use serde_json::Value;
 
 use crate::{
     Burst, ClockStart, Environment, ExcludedFaults, FaultSettings, Hosts, InitialData, Installation, Layout, LongRun,
-    Script, Setting, Settings, Simulation, SystemError, SystemRef, TestOptions,
+    RunBudget, Script, Setting, Settings, Simulation, SystemError, SystemRef, TestOptions,
 };
 
 /// The version of the format of `plan.json`. It increases if older versions would misunderstand a plan.
-pub const PLAN_VERSION: u32 = 3;
+pub const PLAN_VERSION: u32 = 4;
+/// Plans from this version on can be read. Later versions have only added fields with defaults.
+pub const OLDEST_PLAN_VERSION: u32 = 3;
 
 /// A plan as it is saved: the system is what [`SystemRef::saved`] returns.
 pub type SavedPlan = Plan<Value, String>;
@@ -73,6 +75,9 @@ pub struct Plan<S = SystemRef, W = WorkloadRef> {
     /// Settings for runs that are checked while they go on.
     #[serde(default, skip_serializing_if = "LongRun::is_default")]
     pub long_run: LongRun,
+    /// How much more than the default the run may use; only for real servers.
+    #[serde(default, skip_serializing_if = "RunBudget::is_default")]
+    pub run_budget: RunBudget,
     /// Which fault is injected when.
     pub schedule: Schedule,
     /// Faults and requests that react to the cluster, instead of a schedule. The run ends after the last round.
@@ -169,6 +174,7 @@ impl SavedPlan {
             excluded_faults: self.excluded_faults,
             faults,
             long_run: self.long_run,
+            run_budget: self.run_budget,
             schedule,
             rounds: self.rounds,
             scenario: self.scenario,
@@ -233,6 +239,7 @@ impl Plan {
             time_limit_ms: Some(self.time_limit_ms),
             operation_deadline_ms: Some(self.operation_deadline_ms),
             long_run: self.long_run,
+            run_budget: self.run_budget,
             ..TestOptions::new(self.system.clone())
         }
     }

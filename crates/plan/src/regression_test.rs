@@ -63,7 +63,7 @@ impl RegressionTest {
     /// The first seed of a test whose file has none.
     pub const DEFAULT_SEED: u64 = 1;
     /// The options of a run that may be given with a test. Its file has all others.
-    pub const OPTIONS: [&str; 3] = ["set", "binary", "clock-start"];
+    pub const OPTIONS: [&str; 4] = ["set", "binary", "clock-start", "run-budget"];
 
     /// The seed of the first run by default. With fixed seeds, the same code has the same result for the same start of the clock.
     #[must_use]

@@ -62,6 +62,8 @@ fn complete_run(run: &FinishedRun, checks: &[CheckResult], problems: &mut Vec<Tr
     let stays_down = run.observed.recovered_after_ms.is_none() || run.observed.stalls.iter().any(|it| it.is_ongoing);
     let has_outage =
         has_anomaly(checks, KnownKind::Crash) || (stays_down && has_anomaly(checks, KnownKind::NoRecovery));
+    // It ends the run.
+    let has_outage = has_outage || has_anomaly(checks, KnownKind::Runaway);
     let has_garbage = has_anomaly(checks, KnownKind::GarbledResponse);
     let is_explained = |problem: &mut TrustProblem| {
         (has_outage && trust::follows_from_outage(problem)) || (has_garbage && trust::follows_from_garbage(problem))

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use rashomon_core::NodeId;
 use rashomon_history::history_file;
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::{Environment, PLAN_VERSION, Plan, SavedPlan, Script, SystemRef, split_version};
+use rashomon_plan::{Environment, OLDEST_PLAN_VERSION, PLAN_VERSION, Plan, SavedPlan, Script, SystemRef, split_version};
 use rashomon_verdict::VerdictFile;
 use serde::Serialize;
 use serde_json::Value;
@@ -135,7 +135,8 @@ pub fn parse(text: &str, systems: &dyn Systems) -> Result<Plan> {
     check_names(&value, systems)?;
     let system = systems.restore(value.get("system").unwrap_or(&Value::Null))?;
     let saved: SavedPlan = serde_json::from_value(value).context("it is incomplete")?;
-    let plan = saved.with_system(system)?;
+    // It may be saved again, with fields that its writer did not have.
+    let plan = Plan { plan_version: PLAN_VERSION, ..saved.with_system(system)? };
     check(&plan)?;
     Ok(plan)
 }
@@ -152,8 +153,8 @@ fn check_version(plan: &Value) -> Result<()> {
     let version = plan.get("plan_version").and_then(Value::as_u64).context("it has no plan_version")?;
     let writer = plan.get("rashomon_version").and_then(Value::as_str).unwrap_or("?");
     ensure!(
-        version == u64::from(PLAN_VERSION),
-        "it has plan_version {version}, and rashomon {} reads only {PLAN_VERSION}; it was created by rashomon {writer}",
+        (u64::from(OLDEST_PLAN_VERSION)..=u64::from(PLAN_VERSION)).contains(&version),
+        "it has plan_version {version}, and rashomon {} reads only {OLDEST_PLAN_VERSION} to {PLAN_VERSION}; it was created by rashomon {writer}",
         env!("CARGO_PKG_VERSION")
     );
     Ok(())

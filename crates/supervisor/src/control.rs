@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::origin::Origin;
 use crate::subnet::Subnet;
-use crate::{NodeMounts, RunHash, RunPaths, WallClock, sys};
+use crate::{NodeMounts, Pressure, Reading, RunHash, RunPaths, WallClock, sys};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 16;
 
@@ -211,7 +211,10 @@ impl DiskRequest {
 pub(crate) enum Request {
     Hello,
     StartClock,
-    Steps,
+    Spending,
+    AwaitPressure(Pressure),
+    SetFaults(bool),
+    Readings,
     AddHost(String),
     SetSubnet(Subnet),
     AssignAddress(HostId, Ipv4Addr),
@@ -264,9 +267,24 @@ impl Control {
         self.request(&Request::StartClock)
     }
 
-    /// The number of steps so far, up to about four million. Unlike processor time, this measure of work is the same in each repetition.
-    pub fn steps(self) -> io::Result<usize> {
-        self.request(&Request::Steps)
+    /// The number of steps so far, and the state of the budget. Unlike processor time, they are the same in each repetition.
+    pub fn spending(self) -> io::Result<(u64, Pressure)> {
+        self.request(&Request::Spending)
+    }
+
+    /// Waits until the pressure is above this one, and returns it.
+    pub fn await_pressure(self, known: Pressure) -> io::Result<Pressure> {
+        self.request(&Request::AwaitPressure(known))
+    }
+
+    /// Says whether a fault is active, which excuses busy loops. The first call marks the start of the workload.
+    pub fn set_faults(self, are_active: bool) -> io::Result<()> {
+        self.request(&Request::SetFaults(are_active))
+    }
+
+    /// What each node uses now.
+    pub fn readings(self) -> io::Result<Vec<Reading>> {
+        self.request(&Request::Readings)
     }
 
     /// Returns the host, and the path of its network namespace for `setns`. The name is for messages.

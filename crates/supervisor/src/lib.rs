@@ -19,6 +19,7 @@
 //! `engine/calls/table.rs` lists every system call. Threads only switch at system calls, in spin loops, and
 //! where they are [held](Control::hold). Computing takes no time.
 
+mod budget;
 mod control;
 mod engine;
 mod isolation;
@@ -34,6 +35,7 @@ mod sys;
 mod trace;
 mod wall_clock;
 
+pub use budget::{Allowance, Budget, NodeMeter, Overrun, Pressure, Reading, Resource, memory_of};
 pub use control::{
     Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, OperationFilter, ReachedOperation,
     Responses, Traffic,

@@ -1,12 +1,13 @@
 //! What determines a run, besides its programs and files.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use rashomon_binary::{CodeCache, Coverage};
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::{CodeSite, HostId};
+use crate::{Budget, CodeSite, HostId};
 
 /// With more than two, runtimes wake more threads and spin, which makes a run several times as expensive.
 const CORE_COUNTS: [u32; 8] = [2, 2, 2, 2, 2, 2, 2, 4];
@@ -25,6 +26,12 @@ pub struct Options {
     pub until: Option<Time>,
     /// The virtual time after which the run ends in any case.
     pub time_limit: Duration,
+    /// What the hosts `n1`, `n2` and so on may use. See [`Control::await_pressure`](crate::Control::await_pressure).
+    pub budget: Budget,
+    /// It has a folder with the name of each of these hosts, for its log and its data.
+    pub node_folders: PathBuf,
+    /// After this real time, the run ends as if its budget were spent. Such a run can't be repeated.
+    pub real_time_limit: Option<Duration>,
     /// The processor time that a thread may use between two system calls, and the real time that it may wait in one.
     pub spin_limit: Duration,
     /// The loops with which earlier runs have [ended](crate::Ending::NewSpinLoop). Those of other builds are ignored.
@@ -62,6 +69,9 @@ impl Options {
             clock_start: Self::DEFAULT_CLOCK_START,
             until: None,
             time_limit: Duration::from_secs(24 * 3600),
+            budget: Budget::UNLIMITED,
+            node_folders: PathBuf::new(),
+            real_time_limit: None,
             spin_limit: Duration::from_secs(10),
             spin_loops: Vec::new(),
             records_events: false,

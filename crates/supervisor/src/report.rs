@@ -12,7 +12,7 @@ use rashomon_core::{HoldOptions, HoldPlace, RejectedCall, Time};
 use rashomon_events::Events;
 use serde::{Deserialize, Serialize};
 
-use crate::{CodeSite, RunHash, Trace};
+use crate::{CodeSite, Overrun, RunHash, Trace};
 
 /// A finished run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -21,6 +21,10 @@ pub struct Report {
     pub ending: Ending,
     /// When it ended.
     pub ended_at: Time,
+    /// Why it has exceeded [its budget](crate::Options::budget).
+    pub overrun: Option<Overrun>,
+    /// Whether it has reached [`Options::real_time_limit`](crate::Options::real_time_limit).
+    pub is_cut_off: bool,
     /// The same for two runs only if they did the same.
     pub hash: RunHash,
     /// It shows where two runs begin to differ.
@@ -152,6 +156,8 @@ pub enum Ending {
     Deadlock,
     /// [`Options::time_limit`](crate::Options::time_limit) is reached.
     TimeLimit,
+    /// The budget is spent, and the first process could not end the run in order.
+    OverBudget,
     /// A process was killed by one that is not part of the run.
     KilledFromOutside { thread: String },
 }
@@ -179,6 +185,7 @@ impl fmt::Display for Ending {
             }
             Self::Deadlock => write!(f, "all threads wait for each other"),
             Self::TimeLimit => write!(f, "the limit of virtual time was reached"),
+            Self::OverBudget => write!(f, "the budget of the run was spent"),
             Self::KilledFromOutside { thread } => {
                 write!(f, "{thread} was killed from outside; the machine may be out of memory")
             }

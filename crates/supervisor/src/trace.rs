@@ -86,11 +86,6 @@ impl Trace {
         }
     }
 
-    /// The number of steps so far, up to [`MAX_STEPS`].
-    pub(crate) fn step_count(&self) -> usize {
-        self.steps.len()
-    }
-
     /// Adds the output of the last step.
     pub(crate) fn record_bytes(&mut self, bytes: &[u8]) {
         self.hash = self.hash.with(bytes);

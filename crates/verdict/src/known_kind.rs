@@ -7,6 +7,8 @@ pub enum KnownKind {
     Crash,
     /// A cluster of real servers stalled without a fault, or did not work again after all faults had ended.
     NoRecovery,
+    /// A server looped or grew without end.
+    Runaway,
     /// Replicas kept returning different data after all faults and writes had ended.
     Divergence,
     /// A server logged a line that `fail_on_log` forbids.
@@ -36,6 +38,8 @@ impl KnownKind {
     pub const NO_RECOVERY: &str = "no recovery";
     /// Its other name, for requests that made no progress during the workload.
     pub const STALL: &str = "stall";
+    /// The name of [`KnownKind::Runaway`].
+    pub const RUNAWAY: &str = "runaway";
     /// The name of [`KnownKind::Divergence`].
     pub const DIVERGENCE: &str = "divergence";
     /// The name of [`KnownKind::ErrorInLog`].
@@ -51,6 +55,7 @@ impl KnownKind {
         Some(match name {
             Self::CRASH => Self::Crash,
             Self::NO_RECOVERY | Self::STALL => Self::NoRecovery,
+            Self::RUNAWAY => Self::Runaway,
             Self::DIVERGENCE => Self::Divergence,
             Self::ERROR_IN_LOG => Self::ErrorInLog,
             Self::GARBLED_RESPONSE => Self::GarbledResponse,

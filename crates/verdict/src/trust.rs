@@ -20,6 +20,7 @@ pub struct TrustProblem {
 pub enum Untrusted {
     UndecidedCheck,
     Interrupted,
+    OverBudget,
     RejectedCall,
     ClientError,
     InvalidResponse,
@@ -49,6 +50,7 @@ impl fmt::Display for Untrusted {
         f.write_str(match self {
             Self::UndecidedCheck => "the check has no result",
             Self::Interrupted => "the run was interrupted",
+            Self::OverBudget => "the run was too expensive",
             Self::RejectedCall => "a server failed after a system call that Rashomon does not support",
             Self::ClientError => "the client had an error of its own",
             Self::InvalidResponse => "a response was invalid",

@@ -164,7 +164,7 @@ impl Campaign {
             // Real runs of a test would disturb each other. --threads is meant for its simulated ones.
             let takes_turns = plan.is_test() && !Capabilities::of(stage.environment).repeats_exactly;
             let threads = self.options.threads.filter(|_| !takes_turns);
-            strategy.select(stage.combinations);
+            strategy.select(stage.combinations, deadline.filter(|_| stage.time.is_some()));
             run_strategy(&*self.backend(stage.environment), &mut strategy, &Limits { threads, deadline });
         }
         strategy.finish()

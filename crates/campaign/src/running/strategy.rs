@@ -2,16 +2,19 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::ops::ControlFlow;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use rashomon_binary::Coverage;
 use rashomon_plan::Plan;
-use rashomon_run::{FileContent, LoadedFiles, RunRequest};
+use rashomon_run::{Deadline, FileContent, LoadedFiles, RunRequest};
 use rashomon_search::{EndedRun, RandomSearch, RunRecord, SearchEnd, Strategy};
 
 use super::{Campaign, Files, Observer, Uploads};
 use crate::{CampaignPlan, CampaignRun, Expectation, Records, RunStatus, Stopped};
+
+/// A run that is in progress at the end of a search gets this much more time.
+const TIME_TO_FINISH: Duration = Duration::from_secs(5);
 
 pub(super) struct CampaignStrategy<'a> {
     campaign: &'a Campaign,
@@ -25,8 +28,10 @@ pub(super) struct CampaignStrategy<'a> {
     searches: Vec<RandomSearch>,
     /// The indexes of the searches that take turns, so that all get their share if the time is short.
     turns: VecDeque<usize>,
-    /// The index of the search of each run in progress, by the number of the run.
-    in_progress: HashMap<u64, usize>,
+    /// When the runs of these searches end early; `None` if they have a number of runs instead of a time.
+    cut_off_at: Option<Instant>,
+    /// For each run in progress, by its number: the index of its search, and its deadline.
+    in_progress: HashMap<u64, (usize, Option<Deadline>)>,
     next_number: u64,
     started_at: Instant,
     /// How long the campaign ran before it was interrupted.
@@ -74,6 +79,7 @@ impl<'a> CampaignStrategy<'a> {
             has_finding: searches.iter().any(|search| search.end() == Some(SearchEnd::Finding)),
             searches,
             turns: VecDeque::new(),
+            cut_off_at: None,
             in_progress: HashMap::new(),
             next_number: 0,
             started_at: Instant::now(),
@@ -83,7 +89,8 @@ impl<'a> CampaignStrategy<'a> {
     }
 
     /// Chooses the combinations of the next search, by their indexes.
-    pub(super) fn select(&mut self, combinations: Vec<usize>) {
+    pub(super) fn select(&mut self, combinations: Vec<usize>, deadline: Option<Instant>) {
+        self.cut_off_at = deadline.and_then(|deadline| deadline.checked_add(TIME_TO_FINISH));
         self.turns = combinations.into();
         self.next_number = 0;
     }
@@ -102,6 +109,12 @@ impl<'a> CampaignStrategy<'a> {
             _ if ends.contains(&None) => Some(Stopped::TimeBudget),
             Some(_) => Some(Stopped::Errors),
         })
+    }
+
+    /// Whether a search could have no verdict without its next run, however long that takes.
+    fn needs_next_run(&self, index: usize) -> bool {
+        let runs = self.searches[index].summary().runs;
+        runs.finished() == runs.thin || runs.finished() < self.plan.combinations[index].min_count
     }
 
     /// A combination must not pass with some runs of one version and some of another. A violation counts in any case.
@@ -165,7 +178,8 @@ impl Strategy for CampaignStrategy<'_> {
                 Ok((plan, mut request)) => {
                     let reached = self.records.coverage(&self.plan.combinations[index]);
                     request.coverage = Some(reached.map(|reached| reached.sum.clone()).unwrap_or_default());
-                    self.in_progress.insert(self.next_number, index);
+                    request.deadline = self.cut_off_at.map(|at| Deadline { at, cuts_off: !self.needs_next_run(index) });
+                    self.in_progress.insert(self.next_number, (index, request.deadline));
                     self.next_number += 1;
                     return Some((plan, request));
                 }
@@ -175,9 +189,15 @@ impl Strategy for CampaignStrategy<'_> {
     }
 
     fn observe(&mut self, run: EndedRun) -> ControlFlow<()> {
-        if let Some(index) = self.in_progress.remove(&run.number)
+        if let Some((index, deadline)) = self.in_progress.remove(&run.number)
             && let Some(mut record) = run.record()
         {
+            // A run that has ended early lacks its last checks. That must not put the other runs in doubt.
+            if deadline.is_some_and(Deadline::has_cut_off) && !self.searches[index].known.fails(&record) {
+                // Files that remain only take space.
+                let _ = run.outcome.checked().and_then(|checked| checked.folder.clone()).map(|folder| folder.remove());
+                return ControlFlow::Continue(());
+            }
             let compared = run.outcome.checked().filter(|_| self.plan.combinations[index].file_names.is_some());
             let loaded = compared.map(|checked| checked.loaded.clone()).unwrap_or_default();
             self.reject_other_version(index, &run.plan, &loaded, &mut record);

@@ -83,6 +83,7 @@ impl TestOptions {
         arguments.add_optional("kernel-behavior", self.kernel.as_ref());
         arguments.add_optional("clock-start", self.clock_start);
         arguments.add_optional("initial-data", self.initial_data);
+        arguments.add_optional("run-budget", Some(self.run_budget).filter(|budget| !budget.is_default()));
         arguments.append(self.long_run.arguments());
         if self.regression_test.is_some() {
             arguments.0.retain(|(name, _)| RegressionTest::OPTIONS.contains(name));

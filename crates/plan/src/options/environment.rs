@@ -119,6 +119,9 @@ impl TestOptions {
         if !self.excluded_faults.is_empty() {
             needs.push((Need::RealServers, "--without-faults".into()));
         }
+        if !self.run_budget.is_default() {
+            needs.push((Need::StartedServers, "--run-budget".into()));
+        }
         if faults.cuts_clients {
             needs.push((Need::StartedServers, "--partition-clients".into()));
         }

@@ -16,7 +16,7 @@ use rashomon_workloads::{RequestedConsistency, WorkloadRef};
 
 use crate::{
     ClockStart, Environment, ExcludedFaults, FaultSettings, Hosts, InitialData, LongRun, PLAN_VERSION, Plan,
-    RegressionTest, Settings, SystemRef,
+    RegressionTest, RunBudget, Settings, SystemRef,
 };
 pub use check::PlanError;
 use check::impossible;
@@ -75,6 +75,8 @@ pub struct TestOptions {
     pub operation_deadline_ms: Option<u64>,
     /// Settings for runs that are checked while they go on.
     pub long_run: LongRun,
+    /// How much more than the default a run may use.
+    pub run_budget: RunBudget,
     /// If set, the runs are its variations. Its plan already has the `settings` and the `programs`.
     pub regression_test: Option<Arc<RegressionTest>>,
 }
@@ -107,6 +109,7 @@ impl TestOptions {
             time_limit_ms: None,
             operation_deadline_ms: None,
             long_run: LongRun::default(),
+            run_budget: RunBudget::default(),
             regression_test: None,
         }
     }
@@ -272,6 +275,7 @@ impl TestOptions {
             lockstep: false,
             read_timeout_ms: None,
             long_run: self.long_run,
+            run_budget: self.run_budget,
             is_shrunk: false,
             kept_failure: None,
             kept_test: None,

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use rashomon_plan::{
-    ClockStart, Environment, InitialData, LongRun, RegressionTest, Settings, SystemRef, TestOptions, similar,
+    ClockStart, Environment, InitialData, LongRun, RegressionTest, RunBudget, Settings, SystemRef, TestOptions, similar,
 };
 use rashomon_workloads::WorkloadRef;
 use serde::Deserialize;
@@ -85,6 +85,10 @@ pub struct RunArgs {
     #[cfg_attr(feature = "clap", arg(long, help_heading = "System", value_name = "KIND"))]
     #[serde(deserialize_with = "parsed")]
     pub initial_data: Option<InitialData>,
+    /// Factor for the steps, log, disk space and memory that a run may use (docs/reference/budgets.md) [default: 1]
+    #[cfg_attr(feature = "clap", arg(long, help_heading = "System", value_name = "FACTOR"))]
+    #[serde(deserialize_with = "parsed")]
+    pub run_budget: Option<RunBudget>,
     /// Continue after the first violation
     ///
     /// This applies to the next runs of --count and --for, and within a run of more than a minute.
@@ -155,6 +159,7 @@ impl RunArgs {
             // Each of these kinds must take effect in some variation.
             nemesis: Some(plan.nemesis.clone()),
             clock_start: self.clock_start,
+            run_budget: given.run_budget,
             regression_test: Some(Arc::new(test)),
             ..TestOptions::new(given.system)
         })
@@ -185,6 +190,7 @@ impl RunArgs {
             rate: self.rate,
             time_limit_ms: self.time_limit.map(|Millis(ms)| ms),
             operation_deadline_ms: self.operation_deadline.map(|Length(ms)| ms),
+            run_budget: self.run_budget.unwrap_or_default(),
             long_run: LongRun {
                 keep_going: self.keep_going && !self.simulate,
                 disk_budget_bytes: self.disk_budget.map(|DiskBudget(bytes)| bytes),

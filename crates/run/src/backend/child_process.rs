@@ -11,7 +11,7 @@ use rashomon_plan::{Environment, Plan};
 use rashomon_verdict::Verdict;
 use rashomon_verdict::describe::{clip, duration};
 
-use super::{Backend, Capabilities, CheckedRun, Foreground, Location, RunOutcome, RunRequest, run_in_foreground};
+use super::{Backend, Capabilities, CheckedRun, Deadline, Foreground, Location, RunOutcome, RunRequest, run_in_foreground};
 use crate::plan_file::read_loaded;
 use crate::process::{CapturedOutput, ChildRuns, command, program, receive_plan, with_input};
 use crate::results::{LateMasking, RunFolder, UNMASKED_SECRETS, read_verdict};
@@ -22,6 +22,9 @@ const MAX_MESSAGE_CHARS: usize = 1000;
 
 /// The last line that the child prints, as JSON. It arrives even if the disk is full.
 pub(super) type ChildResult = Result<CheckedRun, String>;
+
+/// The folder, the coverage and the deadline of a request. A `PathBuf` can only be serialized if it is UTF-8.
+type ChildOptions = (OsString, Option<Coverage>, Option<(Duration, bool)>);
 
 /// The backend for real time. It also runs plans of the other environments.
 pub struct ChildProcess {
@@ -83,11 +86,12 @@ impl ChildProcess {
         // Hosts of the user still have the keys of earlier runs.
         let plan = with_new_keys(plan.clone());
         let path = folder.path().as_os_str();
+        let deadline = request.deadline.map(|deadline| (deadline.remaining(), deadline.cuts_off));
         let child = match &self.children.restart {
             Some(restart) => {
                 with_input(restart.command_in_sandbox(), &serde_json::to_vec(&(&plan, path, &restart.state))?)
             }
-            None => command(&["run-plan"], &plan, &(path, request.coverage.as_deref())),
+            None => command(&["run-plan"], &plan, &(path, request.coverage.as_deref(), deadline)),
         };
         let mut child = child.context("starting a run")?;
         child.stdout(output.writer()?).stderr(messages.writer()?);
@@ -132,9 +136,9 @@ impl ChildProcess {
 /// # Errors
 /// The input is not that of [`ChildProcess`].
 pub fn run_for_parent(systems: &dyn Systems) -> Result<ExitCode> {
-    // Not a `PathBuf`: that can only be serialized if it is UTF-8.
-    let (plan, (folder, coverage)): (Plan, (OsString, Option<Coverage>)) = receive_plan(systems)?;
-    let request = RunRequest { coverage: coverage.map(Into::into), ..RunRequest::saved(Location::At(folder.into())) };
+    let (plan, (folder, coverage, deadline)): (Plan, ChildOptions) = receive_plan(systems)?;
+    let deadline = deadline.map(|(remaining, cuts_off)| Deadline { at: Instant::now() + remaining, cuts_off });
+    let request = RunRequest { coverage: coverage.map(Into::into), deadline, ..RunRequest::saved(Location::At(folder.into())) };
     match run_in_foreground(&plan, &request, Progress::quiet) {
         Ok(Foreground::Exit(code)) => return Ok(ExitCode::from(code)),
         Ok(Foreground::Ran(outcome)) => print_result(Ok(outcome))?,

@@ -25,9 +25,10 @@ pub enum Foreground {
 /// # Errors
 /// A program is missing, or this machine can't run the plan.
 pub fn run_in_foreground(plan: &Plan, request: &RunRequest, progress: fn() -> Progress) -> Result<Foreground> {
+    let listen = || stop_on_interrupt().inspect(|stop| end_when_cut_off(stop.clone(), request));
     let outcome = match plan.environment {
         Environment::Hosts => {
-            control(plan, &request.location, None, &LateMasking::start()?, progress(), stop_on_interrupt)?
+            control(plan, &request.location, None, &LateMasking::start()?, progress(), listen)?
         }
         Environment::Sandbox => {
             plan.prepare().map_err(|error| system_error(&error))?;
@@ -37,7 +38,7 @@ pub fn run_in_foreground(plan: &Plan, request: &RunRequest, progress: fn() -> Pr
                 Entered::Finished(code) => return Ok(Foreground::Exit(code)),
                 // The progress line has a thread, so it starts after the sandbox.
                 Entered::Inside(inside) => {
-                    control(plan, &request.location, Some(&inside), &masking, progress(), stop_on_interrupt)?
+                    control(plan, &request.location, Some(&inside), &masking, progress(), listen)?
                 }
             }
         }
@@ -51,6 +52,15 @@ pub fn run_in_foreground(plan: &Plan, request: &RunRequest, progress: fn() -> Pr
     Ok(Foreground::Ran(outcome))
 }
 
+/// Must be called inside of a runtime.
+fn end_when_cut_off(stop: Stop, request: &RunRequest) {
+    let Some(deadline) = request.deadline.filter(|deadline| deadline.cuts_off) else { return };
+    tokio::spawn(async move {
+        tokio::time::sleep_until(deadline.at.into()).await;
+        stop.request_early_end();
+    });
+}
+
 /// Runs the clients and the nemesis in real time. `listen` is called inside of the runtime, and says when to end early.
 pub(super) fn control(
     plan: &Plan,
@@ -58,7 +68,7 @@ pub(super) fn control(
     inside: Option<&Inside>,
     masking: &LateMasking,
     progress: Progress,
-    listen: fn() -> Result<Stop>,
+    listen: impl FnOnce() -> Result<Stop>,
 ) -> Result<RunOutcome> {
     let folder = location.create(plan)?;
     masking.watch(&folder)?;

@@ -9,7 +9,7 @@ use rashomon_plan::{FinishedRun, Plan, PlayedRound};
 use rashomon_verdict::{Verdict, VerdictFile};
 use serde::{Deserialize, Serialize};
 
-use super::{Backend, Keep, RunRequest};
+use super::{Backend, Deadline, Keep, RunRequest};
 use crate::phases::ObservedRun;
 use crate::results::RunFolder;
 use crate::{HeldThread, LoadedFiles};
@@ -99,8 +99,10 @@ impl RunOutcome {
         };
         let result = run(&folder);
         let is_decided = result.as_ref().is_ok_and(|run| run.verdict.verdict != Verdict::Unknown);
-        let is_interrupted = backend.is_stopped() && !is_decided;
+        let is_cut_off = request.deadline.is_some_and(Deadline::has_cut_off);
+        let is_interrupted = (backend.is_stopped() || is_cut_off) && !is_decided;
         let keeps_files = match &result {
+            _ if is_interrupted && is_cut_off => false,
             _ if is_interrupted => matches!(request.keep, Keep::All),
             Ok(run) => run.folder.is_some(),
             Err(_) => !matches!(request.keep, Keep::Nothing),

@@ -37,6 +37,29 @@ pub struct RunRequest {
     pub coverage: Option<Arc<Coverage>>,
     /// The failures of earlier runs of the search. Those have shown that our breakpoints are not the cause.
     pub earlier_failures: Vec<Signature>,
+    /// When the time of the search is up.
+    pub deadline: Option<Deadline>,
+}
+
+/// The end of a search. An expensive failure is not repeated if that would take much of the time until then.
+#[derive(Clone, Copy, Debug)]
+pub struct Deadline {
+    /// In real time.
+    pub at: Instant,
+    /// Whether a run of real servers ends early at that time. It then counts as interrupted, unless it has shown a violation.
+    pub cuts_off: bool,
+}
+
+impl Deadline {
+    /// Whether a run that ends now may have ended early.
+    #[must_use]
+    pub fn has_cut_off(self) -> bool {
+        self.cuts_off && self.remaining().is_zero()
+    }
+
+    pub(crate) fn remaining(self) -> Duration {
+        self.at.saturating_duration_since(Instant::now())
+    }
 }
 
 /// The folder of a run.

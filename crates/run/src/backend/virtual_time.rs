@@ -2,6 +2,7 @@
 
 use anyhow::{Result, bail};
 use rashomon_plan::{Environment, Plan};
+use rashomon_verdict::Verdict;
 
 use super::{Backend, Capabilities, CheckedRun, Keep, RunOutcome, RunRequest};
 use crate::process::{ChildRuns, program};
@@ -38,6 +39,7 @@ impl VirtualTime {
     fn run_in(&self, plan: &Plan, request: &RunRequest, folder: &RunFolder) -> Result<CheckedRun> {
         // Other seeds have other faults than the plan that was prepared.
         check_disks(plan)?;
+        let children = &self.children.until(request.deadline);
         // Details take time. A failure gets them from its repetition.
         let keeps_details = request.records_messages || matches!(request.keep, Keep::All);
         let options = RunOptions {
@@ -50,19 +52,20 @@ impl VirtualTime {
         // The other runs are variations of a failure that has passed this test.
         let is_reported = request.coverage.is_some() || !matches!(request.keep, Keep::Nothing);
         let mut run = if is_whole && is_reported {
-            simulate_and_rule_out_probes(&self.children, plan, &options, folder, &request.earlier_failures)?
+            simulate_and_rule_out_probes(children, plan, &options, folder, &request.earlier_failures)?
         } else {
-            simulate(&self.children, plan, &options, folder)?
+            simulate(children, plan, &options, folder)?
         };
         run.checked.run.ended_at = run.ended_at;
         if let Some(reference) = &request.reference {
             run.compare_with(reference);
         }
-        if !request.keep.accepts(&run.checked.verdict) {
+        let is_abandoned = children.is_cut_off() && run.checked.verdict.verdict == Verdict::Unknown;
+        if is_abandoned || !request.keep.accepts(&run.checked.verdict) {
             return Ok(CheckedRun::from(run));
         }
         if is_whole && request.reference.is_none() {
-            run = run.repeat_if_invalid(&self.children, folder);
+            run = run.repeat_if_invalid(children, folder);
         }
         let written = run.save(folder);
         Ok(CheckedRun::from(run).with_files(Some(folder.clone()), written))

@@ -55,11 +55,14 @@ impl Run<'_> {
         // It ends with the nemesis, which first ends all faults.
         let follow_faults = async {
             let mut changed_at = None;
+            self.budget.set_nemesis_running(true);
             while current.changed().await.is_ok() {
                 progress.fault(&current.borrow());
+                self.budget.set_faults(!current.borrow().is_empty());
                 workload.traffic.mark_fault();
                 changed_at = Some(Instant::now());
             }
+            self.budget.set_nemesis_running(false);
             // The run may have ended already.
             let _ = healed.send(changed_at);
         };

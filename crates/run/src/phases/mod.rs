@@ -4,6 +4,7 @@
 //! client. Every phase has a deadline, and a file of its own with the details.
 
 mod after_faults;
+mod budget;
 mod catch_up;
 mod earlier_data;
 mod event_list;
@@ -54,6 +55,8 @@ use rashomon_sandbox::Inside;
 use crate::assertions::AssertionWatch;
 use crate::environment::{DataArchive, RunningCluster};
 use crate::results::{RunFolder, write_json};
+use budget::BudgetWatch;
+pub(crate) use budget::budget_of;
 pub(crate) use files::save_simulated;
 pub(crate) use initial_data::{BuildOutcome, build_data};
 use invariants::Invariants;
@@ -83,6 +86,7 @@ struct Run<'a> {
     /// The nodes that clients are known to use, also through other nodes.
     used_nodes: RefCell<BTreeSet<NodeId>>,
     starts: Starts,
+    budget: BudgetWatch,
     workload: Arc<WorkloadRun>,
     stop: &'a Stop,
     /// Requested as soon as any check has found a violation.
@@ -230,6 +234,7 @@ pub(crate) async fn observe(
         }
         Ok(())
     };
+    let phases = run.budget.limit(Box::pin(phases), stop);
     let observed: Result<()> = match &monitor {
         None => phases.await,
         Some(monitor) => tokio::select! {
@@ -237,6 +242,9 @@ pub(crate) async fn observe(
             never = monitor.watch(&run, &inspection) => match never {},
         },
     };
+    // The monitor is still there if the budget has ended the workload.
+    stalls.extend(run.workload.liveness.finish().results().0);
+    let overrun = run.budget.overrun();
     let invariant_goals = invariants.goals();
     let mut invariants = invariants.results();
     final_state.earlier_data = run.exposure_to_earlier_data().await;
@@ -269,7 +277,7 @@ pub(crate) async fn observe(
     let mut exits = cluster.unexpected_exits();
     monitor.iter().for_each(Monitor::free_reserve);
     let recorded = files::retry_write(|| workload.recorder().flush()).context("recording the history");
-    let is_interrupted = stop.is_requested();
+    let is_interrupted = stop.is_interrupted();
     let harness_error = observed.and(inspected).and(stopped).and(recorded).err();
 
     progress.phase("check");
@@ -306,6 +314,7 @@ pub(crate) async fn observe(
         is_interrupted,
         stopped_at,
         harness_error: harness_error.map(|error| format!("{error:#}")),
+        over_budget: None,
         not_recovered,
         aging_error: failed_write.map(|write| write.to_string()),
         unrecovered_survivors,
@@ -332,6 +341,7 @@ pub(crate) async fn observe(
     Ok(UncheckedRun {
         unwritten_history: workload.recorder().take_unwritten(),
         observed,
+        overrun,
         long_run,
         logs,
         system_version,

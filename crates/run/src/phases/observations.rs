@@ -12,9 +12,11 @@ use rashomon_history::{History, HistoryError, parse_history, read_history};
 use rashomon_nemesis::QUIET_PERIOD;
 use rashomon_plan::{FinishedRun, Observations, Plan};
 use rashomon_rules::RunVerdict;
+use rashomon_supervisor::Overrun;
 use rashomon_verdict::{Remark, VerdictFile};
 use serde::{Deserialize, Serialize};
 
+use super::budget::add_overrun;
 use super::files;
 use super::log_times::Logs;
 use super::long::LongRunResult;
@@ -26,6 +28,7 @@ use crate::results::RunFolder;
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct UncheckedRun {
     pub(crate) observed: Observations,
+    pub(crate) overrun: Option<Overrun>,
     #[serde(skip)]
     pub(super) long_run: LongRunResult,
     /// The end of the history, if the disk had no space for it.
@@ -60,10 +63,14 @@ impl UncheckedRun {
 
     /// Checks the history in the folder. The history up to an error is checked, too.
     pub(crate) fn check(mut self, plan: &Plan, folder: &RunFolder, started_at: Timestamp) -> Result<ObservedRun> {
+        if let Some(overrun) = &self.overrun {
+            add_overrun(overrun, plan, folder, &mut self.observed);
+        }
+        let is_aborted = self.observed.harness_error.is_some() || self.overrun.is_some();
         let (excerpt, streamed) = self.long_run.streamed.unzip();
         let history = match excerpt.map_or_else(|| whole_history(&folder.history(), &self.unwritten_history), Ok) {
             // The verdict reports why no operation was sent.
-            Err(HistoryError::Empty { .. }) if self.observed.harness_error.is_some() || !plan.sends_requests() => {
+            Err(HistoryError::Empty { .. }) if is_aborted || !plan.sends_requests() => {
                 History::default()
             }
             history => history.context("reading back what was recorded")?,

@@ -12,6 +12,7 @@ use rashomon_plan::{HealthProbe, Hosts, Plan};
 use rashomon_sandbox::{Inside, last_lines};
 use tokio::time::Instant;
 
+use super::budget::{BudgetWatch, describe_overrun};
 use super::log_times::LogWatch;
 use super::server_checks::job_hint;
 use super::watch_nodes::Watch;
@@ -49,6 +50,7 @@ impl<'a> Run<'a> {
         }
         let cluster = RunningCluster::start(plan, &folder.nodes(), archive, inside, stop).await;
         let cluster = cluster.context("setting up the cluster").map_err(|error| assertions.explain(error))?;
+        let budget = BudgetWatch::start(plan, &cluster, stop)?;
         let started_at = Instant::now();
         let nodes = cluster.nodes();
         let recorder = Arc::new(Recorder::create(&folder.history())?);
@@ -73,6 +75,7 @@ impl<'a> Run<'a> {
             assertions,
             used_nodes,
             starts: Starts::of_ready_cluster(),
+            budget,
             workload,
             stop,
             violated,
@@ -83,7 +86,11 @@ impl<'a> Run<'a> {
             progress,
         };
         if !plan.starts_nodes_in_round() {
-            run.get_ready(folder, archive.is_none()).await.map_err(|error| run.assertions.explain(error))?;
+            let ready = run.get_ready(folder, archive.is_none()).await;
+            if let Some(overrun) = run.budget.overrun() {
+                bail!("the start was too expensive: {}", describe_overrun(&overrun, plan));
+            }
+            ready.map_err(|error| run.assertions.explain(error))?;
         }
         let ready_after = started_at.elapsed();
         run.starts = Starts::of_ready_cluster();

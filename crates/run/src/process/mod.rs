@@ -27,7 +27,7 @@ use rashomon_plan::{Plan, SavedPlan};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::Systems;
+use crate::{Deadline, Systems};
 pub use captured_output::CapturedOutput;
 use interrupt::on_interrupts_do;
 pub(crate) use program::THIS_PROGRAM;
@@ -96,6 +96,8 @@ pub struct ChildRuns {
     current: Current,
     /// The controller of the runs, if it is not the program `rashomon`.
     pub(crate) restart: Option<Restart>,
+    /// That of the request for which they are started.
+    pub(crate) deadline: Option<Deadline>,
 }
 
 /// The runs that have not ended yet.
@@ -136,11 +138,20 @@ impl ChildRuns {
         let stopped = current.clone();
         let aborted = current.clone();
         let is_stopped = on_interrupts_do(move || stopped.stop(), move || aborted.abort())?;
-        Ok(Self { is_stopped, current, restart: None })
+        Ok(Self { is_stopped, current, ..Self::default() })
     }
 
     pub(crate) fn restarting(restart: Restart) -> Self {
         Self { restart: Some(restart), ..Self::default() }
+    }
+
+    /// The same runs, with a deadline for those that the result starts in virtual time.
+    pub(crate) fn until(&self, deadline: Option<Deadline>) -> Self {
+        Self { deadline, ..self.clone() }
+    }
+
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.deadline.is_some_and(Deadline::has_cut_off)
     }
 
     /// Whether this process received SIGINT or SIGTERM, or the runs were stopped.

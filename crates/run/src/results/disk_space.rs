@@ -17,6 +17,8 @@ use super::no_links::{self, files_below};
 
 /// Larger histories and logs are compressed.
 const LARGE_BYTES: u64 = 1 << 20;
+/// The best compression of larger ones would take seconds.
+const HUGE_BYTES: u64 = 16 << 20;
 /// Zeros are found in blocks of this size.
 const BLOCK_BYTES: usize = 64 << 10;
 
@@ -28,7 +30,8 @@ impl RunFolder {
         for file in logs.chain([self.history()]) {
             let is_rotated = no_links::open_file(&file).is_ok_and(|file| skip_hole(&file));
             if is_rotated || file.metadata().is_ok_and(|metadata| metadata.len() > LARGE_BYTES) {
-                let _ = compress(&file, Compression::default());
+                let is_huge = file.metadata().is_ok_and(|metadata| metadata.len() > HUGE_BYTES);
+                let _ = compress(&file, if is_huge { Compression::fast() } else { Compression::default() });
             }
         }
         self.plain_segments().for_each(|segment| _ = archive(&segment));

@@ -27,7 +27,7 @@ use std::fs;
 use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
@@ -39,8 +39,9 @@ use rashomon_plan::{ClockStart, Plan};
 use rashomon_supervisor::{Ending, HeldThread, HostId, Options, Report, RunHash, SiteCounts, Trace};
 use rashomon_verdict::{Goal, GoalId, Required};
 
+use crate::Deadline;
 use crate::environment::prepare_files;
-use crate::phases::{ObservedRun, UncheckedRun};
+use crate::phases::{ObservedRun, UncheckedRun, budget_of};
 use crate::process::{ChildRuns, input_file, program_command};
 use crate::results::{RunFolder, no_links, write_bytes};
 pub use controller::control;
@@ -103,6 +104,10 @@ pub(crate) struct VirtualRun {
     pub(crate) coverage: Coverage,
     /// See [`Report::holds`].
     pub(crate) holds: Vec<HeldThread>,
+    /// See [`Report::is_cut_off`].
+    is_cut_off: bool,
+    /// The real time that it took, with its check.
+    duration: Duration,
     /// Why its history, logs or data are missing from its folder.
     file_error: Option<String>,
 }
@@ -132,6 +137,7 @@ fn simulate_from(
     folder: &RunFolder,
 ) -> Result<VirtualRun> {
     let started_at = Timestamp::now();
+    let start = Instant::now();
     let job = supervisor_job(children, &data.effective_plan(plan), Task::Test, options, folder)?;
     let (output, report) = run_job(children, &Job { archive: data.archive().map(Into::into), ..job })?;
     // Messages must name the files that the user has.
@@ -144,6 +150,9 @@ fn simulate_from(
     let mut observations = match ending {
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
+        }
+        Ending::Exited { .. } | Ending::OverBudget if report.overrun.is_some() || report.is_cut_off => {
+            UncheckedRun::default()
         }
         // The copy may be to blame, for example with a stale PID file. A run that ages its own data also restarts the nodes.
         Ending::Exited { .. } if data.archive().is_some() => {
@@ -166,6 +175,10 @@ fn simulate_from(
         }
         _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
+    observations.overrun = report.overrun;
+    if report.is_cut_off {
+        observations.observed.harness_error = Some("the time of the search was up".into());
+    }
     observations.observed.rejected_calls = rejected;
     observations.observed.file_sites = report.file_sites.into_iter().map(goal_of_site).collect();
     observations.observed.programs.goals.extend(missed_places::goal(plan, &holds, options.has_missed_places));
@@ -220,6 +233,8 @@ fn simulate_from(
         skips_holds_in_code: options.skips_holds_in_code,
         holds,
         coverage,
+        is_cut_off: report.is_cut_off,
+        duration: start.elapsed(),
         file_error: output.file_error,
     })
 }
@@ -241,6 +256,7 @@ fn goal_of_site((site, counts): (String, SiteCounts)) -> Goal {
 }
 
 fn run_job(children: &ChildRuns, job: &Job) -> Result<(ControllerOutput, Report)> {
+    ensure!(!children.is_cut_off(), "the time of the search was up");
     let file = input_file(&serde_json::to_vec(job)?)?;
     let status =
         children.run(program_command(&["supervise"])?.stdin(file.try_clone()?)).context("starting the supervisor")?;
@@ -340,6 +356,9 @@ fn supervisor_job(
             clock_start: plan.clock_start.map_or(Options::DEFAULT_CLOCK_START, ClockStart::unix_time),
             until: options.until,
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
+            budget: budget_of(plan),
+            node_folders: Path::new(RUN_FOLDER).join("nodes"),
+            real_time_limit: children.deadline.filter(|deadline| deadline.cuts_off).map(Deadline::remaining),
             spin_loops,
             records_events: options.keeps_details,
             counted_hosts: hosts_with_aimed_faults(plan),

@@ -32,6 +32,10 @@ pub(crate) fn simulate_and_rule_out_probes(
     earlier_failures: &[Signature],
 ) -> Result<VirtualRun> {
     let first = simulate(children, plan, options, folder);
+    // Further runs would have no time either, or would be as expensive.
+    if children.is_cut_off() || first.as_ref().is_ok_and(is_only_too_expensive) {
+        return first;
+    }
     if let Ok(run) = &first {
         check_undisturbed_start(children, plan, run, folder)?;
     }
@@ -96,13 +100,17 @@ impl Experiment<'_> {
         let run = simulate(self.children, self.plan, options, &folder);
         // Files that remain only take space.
         let _ = folder.remove();
-        run.ok().filter(|_| !self.children.is_stopped())
+        run.ok().filter(|run| !self.children.is_stopped() && !run.is_cut_off)
     }
 
     fn start_again(&self, options: &RunOptions) -> Result<VirtualRun> {
         remove_run_files(self.folder);
         simulate(self.children, self.plan, options, self.folder)
     }
+}
+
+fn is_only_too_expensive(run: &VirtualRun) -> bool {
+    run.checked.verdict.verdict == Verdict::Unknown && run.checked.run.observed.over_budget.is_some()
 }
 
 fn only_repeats(run: &VirtualRun, earlier_failures: &[Signature]) -> bool {

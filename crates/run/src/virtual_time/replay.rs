@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{Read, Write};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use flate2::Compression;
@@ -23,6 +24,9 @@ const TRACE_FILE: &str = "trace.gz";
 pub(super) const REPETITION: &str = "repetition";
 /// Traces may come from others.
 const MAX_TRACE_BYTES: u64 = 1 << 30;
+/// A search with a deadline only repeats a run that took at most this time, or this part of the time that is left.
+const CHEAP_RUN: Duration = Duration::from_secs(2);
+const REMAINING_TIME_PART: u32 = 10;
 
 const RDRAND_IS_POSSIBLE: &str = "a program may use the instruction rdrand or rdseed";
 const RDRAND_IS_LIKELY: &str =
@@ -82,12 +86,23 @@ impl VirtualRun {
     pub(crate) fn repeat_if_invalid(mut self, children: &ChildRuns, folder: &RunFolder) -> Self {
         if self.checked.verdict.verdict == Verdict::Invalid
             && self.checked.verdict.replay.is_none()
+            && self.is_worth_repeating(children)
             && let Err(error) = self.repeat(children, folder)
             && !children.is_stopped()
+            && !children.is_cut_off()
         {
             errln!("seed {}: repeating the failure failed: {error:#}", self.checked.run.plan.seed);
         }
         self
+    }
+
+    /// The time of a search is better spent on new runs. Shrinking and `replay` repeat the failure later.
+    fn is_worth_repeating(&self, children: &ChildRuns) -> bool {
+        let Some(deadline) = children.deadline else { return true };
+        // Only the repetition shows that our breakpoints have not caused a crash.
+        let has_crash = self.checked.verdict.failures.iter().any(|failure| failure.signature.is_crash());
+        let is_cheap = self.duration <= CHEAP_RUN.max(deadline.remaining() / REMAINING_TIME_PART);
+        !self.is_cut_off && (is_cheap || (has_crash && self.has_probes))
     }
 
     fn repeat(&mut self, children: &ChildRuns, folder: &RunFolder) -> Result<()> {
@@ -96,7 +111,7 @@ impl VirtualRun {
         let options =
             RunOptions { keeps_details: true, skips_holds_in_code: self.skips_holds_in_code, ..RunOptions::default() };
         let again = simulate(children, plan, &options, &second);
-        if children.is_stopped() {
+        if children.is_stopped() || children.is_cut_off() {
             return second.remove();
         }
         let VirtualRun { hash, trace, checked, file_error, .. } = again?;
@@ -122,7 +137,10 @@ impl VirtualRun {
     pub(crate) fn save(&mut self, folder: &RunFolder) -> Result<()> {
         let hash = self.hash.to_string();
         let machine = self.machine();
-        self.checked.verdict.replay.get_or_insert(Replay { hash, machine, ..Replay::default() });
+        // A replay goes on to the end of the plan, so it has another hash.
+        if !self.is_cut_off {
+            self.checked.verdict.replay.get_or_insert(Replay { hash, machine, ..Replay::default() });
+        }
         self.checked.collect_events();
         self.checked.run.lamport = super::messages::diagram(&self.checked);
         self.checked.save(folder)?;

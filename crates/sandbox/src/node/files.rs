@@ -27,6 +27,12 @@ const INTERFACE_FOLDERS: [&str; 2] = ["class/net", "devices/virtual/net"];
 pub struct MountNamespace(Arc<NodeMounts>);
 
 impl MountNamespace {
+    /// The folder that its processes see as `/`.
+    #[must_use]
+    pub fn root(&self) -> &std::fs::File {
+        &self.0.root
+    }
+
     /// The path at which this process finds a file of the node.
     pub(super) fn path_from_outside(&self, path: &Path) -> PathBuf {
         path_of(&self.0.root).join(path.strip_prefix("/").unwrap_or(path))

@@ -14,7 +14,7 @@ mod variation;
 use std::path::Path;
 
 use rashomon_core::Rng;
-use rashomon_plan::{Environment, Plan, PlanError, TestOptions, quote};
+use rashomon_plan::{Environment, Plan, PlanError, RunBudget, TestOptions, quote};
 
 use crate::scenarios::Scenario;
 pub use real_servers::SEEDS_PER_BLOCK;
@@ -34,7 +34,8 @@ pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
     if let Some(test) = &options.regression_test {
         let clock_start = options.clock_start.or(test.plan.clock_start);
         let varied = variation(test, test.variation_kind(seed), seed);
-        return Ok(Plan { command: Some(options.command(seed)), clock_start, ..varied });
+        let run_budget = if options.run_budget == RunBudget::default() { varied.run_budget } else { options.run_budget };
+        return Ok(Plan { command: Some(options.command(seed)), clock_start, run_budget, ..varied });
     }
     let scenario = options.scenario.as_deref().map(Scenario::named).transpose()?;
     plan_in_environment(options, scenario, seed)

@@ -18,13 +18,7 @@ impl Supervisor {
     pub(super) fn describe(&self, id: Pid) -> String {
         let Some(thread) = self.threads.get(&id) else { return format!("thread {id}") };
         let program = self.processes.get(&thread.process).map_or("?", |process| &process.name);
-        let host = self.host_name(thread.host);
-        let name = procfs::thread_name(id);
-        if name.is_empty() || name == program {
-            format!("thread {id} of {program} on {host}")
-        } else {
-            format!("thread {id} ({name}) of {program} on {host}")
-        }
+        procfs::describe_thread(id, program, self.host_name(thread.host))
     }
 
     /// Leaves all threads stopped, and detaches from them: a thread can only have one tracer.
@@ -64,9 +58,12 @@ impl Supervisor {
                 let _ = disk.unmount();
             }
         }
+        let (overrun, is_cut_off) = self.spending.finish();
         Report {
             ending,
             ended_at,
+            overrun,
+            is_cut_off,
             hash: self.trace.hash,
             trace: self.trace,
             events,

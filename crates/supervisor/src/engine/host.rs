@@ -13,6 +13,7 @@ use rashomon_core::Time;
 use rashomon_disk::Disk;
 
 use super::Supervisor;
+use super::budget::HostSpending;
 use super::clock::after;
 use super::file_operations::AwaitedOperations;
 use super::holds::Holds;
@@ -50,6 +51,7 @@ pub(super) struct Host {
     pub(super) slow_sync: Duration,
     /// How many syncs that fault has delayed.
     pub(super) slow_syncs: u64,
+    pub(super) spending: HostSpending,
 }
 
 impl Host {
@@ -72,6 +74,7 @@ impl Host {
             disk: None,
             slow_sync: Duration::ZERO,
             slow_syncs: 0,
+            spending: HostSpending::default(),
         })
     }
 

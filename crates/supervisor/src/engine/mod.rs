@@ -4,6 +4,7 @@
 //! To follow a system call, read [`scheduler`] (which thread runs), [`stops`] (the thread runs until it makes a call),
 //! [`execution`] (the call gets a result or waits), and its handler in [`calls`].
 
+mod budget;
 mod calls;
 mod clock;
 mod code;
@@ -45,6 +46,7 @@ use rashomon_core::Time;
 
 use crate::sys::{self, CpuidResult};
 use crate::{Ending, Exit, HeldThread, Options, Rejections, Report, SupervisorError, Trace};
+use budget::Spending;
 #[cfg(test)]
 pub(crate) use calls::EMULATED;
 pub(crate) use calls::name as call_name;
@@ -111,6 +113,7 @@ struct Supervisor {
     /// See [`Report::rejected`].
     rejected: Rejections<Time>,
     trace: Trace,
+    spending: Spending,
     /// Whether the origin of the trace is final. A process that uses [`Control`](crate::Control) sets it later.
     is_clock_started: bool,
     ending: Option<Ending>,
@@ -192,6 +195,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         opened: OpenedFiles::default(),
         rejected: Rejections::default(),
         trace,
+        spending: Spending::new(options),
         is_clock_started: true,
         ending: None,
     };

@@ -60,8 +60,18 @@ pub(crate) fn value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
 }
 
-pub(super) fn thread_name(id: Pid) -> String {
+pub(crate) fn thread_name(id: Pid) -> String {
     read(format!("/proc/{id}/comm")).trim_end().to_owned()
+}
+
+/// `thread 57 of etcd on n1`, or `thread 57 (Writer) of mongod on n1` if it has a name of its own.
+pub(crate) fn describe_thread(id: Pid, program: &str, host: &str) -> String {
+    let name = thread_name(id);
+    if name.is_empty() || name == program {
+        format!("thread {id} of {program} on {host}")
+    } else {
+        format!("thread {id} ({name}) of {program} on {host}")
+    }
 }
 
 /// The number of the system call in which a thread waits.

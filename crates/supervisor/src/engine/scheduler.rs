@@ -15,7 +15,7 @@ use super::random::Purpose;
 use crate::HostId;
 
 /// A thread that never waits lets time pass after this many system calls.
-const CALLS_PER_TURN: u32 = 256;
+pub(super) const CALLS_PER_TURN: u32 = 256;
 /// The pause after its first turn. Each further turn adds as much, up to [`MAX_TURNS`] times.
 const PAUSE_PER_TURN: Duration = Duration::from_micros(100);
 const MAX_TURNS: u32 = 100;
@@ -106,6 +106,7 @@ impl Supervisor {
     /// Until when a thread must let others run before it makes a new call; `None` if it continues.
     pub(super) fn preemption(&mut self, id: Pid) -> Option<Time> {
         let now = self.clock.now();
+        self.count_steps(id, 1);
         if self.paused_until(id).is_some() {
             // The thread is paused when it gets its next turn.
             return Some(now);
@@ -116,6 +117,7 @@ impl Supervisor {
             let turns = thread.busy_calls / CALLS_PER_TURN;
             let pause = PAUSE_PER_TURN * turns.min(MAX_TURNS);
             self.add_processor_time(id, pause);
+            self.end_turn(id, CALLS_PER_TURN);
             return Some(after(now, pause));
         }
         let host = thread.host;

@@ -154,12 +154,17 @@ impl Supervisor {
                     self.thread_mut(id)?.held_at = None;
                     unrecorded_calls = if is_recorded(call.number) { 0 } else { unrecorded_calls + 1 };
                     let kind = if unrecorded_calls == 0 { CallKind::Recorded } else { CallKind::Unrecorded };
+                    self.look_for_progress(&call);
                     let stopped_until = self.stop_at_file_operation(&call);
                     let preempted_until = match unrecorded_calls {
                         _ if stopped_until.is_some() => stopped_until,
                         _ if self.hold_at_call(&call, kind) => Some(self.threads[&id].runs_at),
                         0 => self.preemption(id),
-                        MAX_UNRECORDED_CALLS => Some(after(self.clock.now(), FILE_POLL_PAUSE)),
+                        MAX_UNRECORDED_CALLS => {
+                            self.count_steps(id, MAX_UNRECORDED_CALLS.into());
+                            self.end_turn(id, MAX_UNRECORDED_CALLS);
+                            Some(after(self.clock.now(), FILE_POLL_PAUSE))
+                        }
                         // The number of these calls depends on the machine, so they must not use up random choices.
                         _ => None,
                     };
@@ -180,6 +185,8 @@ impl Supervisor {
                 Stop::Held => return Ok(()),
                 Stop::Spin => return self.yield_in_loop(id),
                 Stop::Emulated => {
+                    // A computation may read the time stamp counter for each item.
+                    self.note_progress(id);
                     if let Some(until) = self.preemption(id) {
                         self.schedule(id, until);
                         return Ok(());

@@ -11,8 +11,10 @@ use nix::unistd::Pid;
 use rashomon_core::Time;
 
 use super::Supervisor;
+use super::budget::MemoryEstimate;
 use super::calls::{Call, CoreSet, Wait, errno_of};
 use super::code::{CrashSite, FatalTrap, LoadedCode, ProcessTraps};
+use super::scheduler::CALLS_PER_TURN;
 use super::spin::SpinState;
 use super::stops::Watch;
 use crate::sys::Tracee;
@@ -50,6 +52,7 @@ pub(super) struct Process {
     pub(super) code: Rc<Vec<LoadedCode>>,
     pub(super) crash_site: CrashSite,
     pub(super) fatal_trap: FatalTrap,
+    pub(super) memory: MemoryEstimate,
 }
 
 pub(super) struct Thread {
@@ -69,6 +72,8 @@ pub(super) struct Thread {
     pub(super) nice: i32,
     /// Its system calls since it last had to wait.
     pub(super) busy_calls: u32,
+    /// Whether it has got something done in its current turn.
+    pub(super) is_useful: bool,
     /// Its calls of `sched_yield` in a row.
     pub(super) yields: u32,
     pub(super) spin: SpinState,
@@ -108,6 +113,7 @@ impl Process {
             code: Rc::default(),
             crash_site: CrashSite::default(),
             fatal_trap: FatalTrap::default(),
+            memory: MemoryEstimate::default(),
         })
     }
 }
@@ -123,6 +129,7 @@ impl Thread {
             processor_time: Time::ZERO,
             nice: 0,
             busy_calls: 0,
+            is_useful: false,
             affinity: None,
             yields: 0,
             spin: SpinState::default(),
@@ -133,6 +140,11 @@ impl Thread {
             last_file_operation: RunHash::default(),
             may_have_signals: false,
         }
+    }
+
+    /// Whether it has used up a whole turn since it last had to wait.
+    pub(super) fn is_busy(&self) -> bool {
+        self.busy_calls >= CALLS_PER_TURN
     }
 }
 

@@ -20,7 +20,7 @@ use crate::phases::working_nodes::Starts;
 use crate::phases::{POLL_INTERVAL, Run};
 
 /// About 20 s of processor time. That time itself would give each repetition another number of writes.
-const MAX_STEPS: usize = 500_000;
+const MAX_STEPS: u64 = 500_000;
 const WRITES_PER_BUDGET_CHECK: u32 = 50;
 /// It leaves the rest of [`InitialData::AGE`] for the start and the stop of the cluster.
 const MAX_TIME: Duration = Duration::from_secs(InitialData::AGE.as_secs() / 2);
@@ -92,7 +92,7 @@ impl Run<'_> {
         let deadline = Instant::now() + MAX_TIME;
         while u64::from(aging.keys.writes) < max_writes {
             let writes = aging.keys.writes;
-            if writes.is_multiple_of(WRITES_PER_BUDGET_CHECK) && (steps()? > last_step || Instant::now() > deadline) {
+            if writes.is_multiple_of(WRITES_PER_BUDGET_CHECK) && (steps()? > last_step || self.stop.is_requested() || Instant::now() > deadline) {
                 break;
             }
             let (key, value) = calls.next_write(writes);
@@ -104,9 +104,10 @@ impl Run<'_> {
     }
 }
 
-fn steps() -> Result<usize> {
+fn steps() -> Result<u64> {
     let control = Control::current().context("aged data needs virtual time: remove initial_data from the plan")?;
-    Ok(control.steps()?)
+    let (steps, _) = control.spending()?;
+    Ok(steps)
 }
 
 impl Aging<'_> {

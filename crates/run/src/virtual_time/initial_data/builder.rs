@@ -3,7 +3,7 @@
 use std::path::{Component, Path};
 use std::time::SystemTime;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use rashomon_command::{OpenedFiles, STARTED_MARKER, masked};
 use rashomon_core::NodeId;
 use rashomon_description::SDK_FOLDER;
@@ -40,7 +40,10 @@ pub(super) enum Built {
 pub(super) fn build(children: &ChildRuns, plan: &Plan, folder: &RunFolder) -> Result<(Built, LoadedFiles)> {
     let started_at = SystemTime::now();
     let (output, report) = run_builder(children, plan.clone(), folder)?;
+    // Such a result must not get into the cache.
+    ensure!(!report.is_cut_off, "the time of the search was up");
     let built = match report.ending {
+        _ if report.overrun.is_some() => Built::ServerFailed,
         Ending::KilledFromOutside { .. } => bail!("{}", report.ending),
         Ending::Exited { status: 0 } => built_by(plan, &output, &report, folder)?,
         Ending::Exited { .. } => unusable(&controller_error(&output.log)),

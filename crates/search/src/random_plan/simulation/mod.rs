@@ -159,6 +159,7 @@ fn timed_plan(options: &TestOptions, seed: u64) -> Result<(Plan, SimulationLimit
         lockstep: false,
         read_timeout_ms: None,
         long_run: options.long_run,
+        run_budget: options.run_budget,
         is_shrunk: false,
         kept_failure: None,
         kept_test: None,

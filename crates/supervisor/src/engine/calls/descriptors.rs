@@ -22,7 +22,7 @@ use crate::engine::scheduler;
 pub(super) const NO_FLAGS: i32 = 0;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct FileId {
+pub(in crate::engine) struct FileId {
     pub(super) device: libc::dev_t,
     pub(super) inode: u64,
 }
@@ -32,13 +32,13 @@ pub(in crate::engine) type SharedFd = Rc<OwnedFd>;
 
 /// An open file of a program.
 #[derive(Clone)]
-pub(super) struct File {
+pub(in crate::engine) struct File {
     /// The copy in the supervisor. It shares the offset and the flags.
-    pub(super) fd: SharedFd,
+    pub(in crate::engine) fd: SharedFd,
     pub(super) program_fd: RawFd,
     /// `S_IFREG`, `S_IFSOCK` and so on.
-    pub(super) kind: u32,
-    pub(super) id: FileId,
+    pub(in crate::engine) kind: u32,
+    pub(in crate::engine) id: FileId,
     /// The device that a file in `/dev` stands for.
     pub(super) special_device: libc::dev_t,
 }
@@ -98,7 +98,7 @@ impl Supervisor {
         Ok(self.file(call, fd)?.fd)
     }
 
-    pub(super) fn file(&self, call: &Call, fd: RawFd) -> Result<File> {
+    pub(in crate::engine) fn file(&self, call: &Call, fd: RawFd) -> Result<File> {
         self.descriptors.get_or_copy(call.process, fd, || self.copy_file(call, fd))
     }
 

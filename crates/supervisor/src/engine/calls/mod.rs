@@ -68,6 +68,7 @@ use crate::{Ending, HostId};
 pub(super) use async_io::Completions;
 pub(super) use cores::CoreSet;
 pub(super) use descriptor_cache::DescriptorCache;
+pub(super) use descriptors::FileId;
 use descriptors::{File, SharedFd};
 pub(super) use futex::FutexWaiter;
 pub(super) use io_uring::{IoUring, RING_MAP_FLAGS, may_map_ring};

@@ -8,12 +8,14 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
+use rashomon_core::Time;
 use rashomon_disk::Disk;
 use rashomon_disk::model::Loss;
 use serde::Serialize;
 
 use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait};
 use crate::control::Request;
+use crate::engine::budget::HostSpending;
 use crate::engine::file_operations::AwaitedOperations;
 use crate::engine::host::Host;
 use crate::{Breakpoint, DiskRequest, HostId, HostStatus, Layer, NodeFiles, NodeMounts, RunPaths, sys};
@@ -78,7 +80,16 @@ impl Supervisor {
                 self.network.recorder.is_setting_up = false;
                 response.send(Ok(()))
             }
-            Request::Steps => response.send(Ok(self.trace.step_count())),
+            Request::Spending => response.send(Ok((self.spending.steps, self.spending.pressure))),
+            Request::AwaitPressure(known) if self.spending.pressure <= known => {
+                Ok(Action::Wait(Wait::until(Time::MAX, OnSignal::Continue)))
+            }
+            Request::AwaitPressure(_) => response.send(Ok(self.spending.pressure)),
+            Request::SetFaults(are_active) => {
+                self.set_faults(are_active);
+                response.send(Ok(()))
+            }
+            Request::Readings => response.send(Ok(self.readings())),
             Request::AddHost(name) => response.send(self.add_host(name)),
             Request::SetSubnet(subnet) => {
                 self.network.subnet = subnet;
@@ -155,7 +166,7 @@ impl Supervisor {
         let id = HostId(self.hosts.len().try_into().map_err(io::Error::other)?);
         let host = Host::create()?;
         let (namespace, path) = with_fixed_path(&host.namespace)?;
-        self.hosts.push(Host { namespace, ..host });
+        self.hosts.push(Host { namespace, spending: HostSpending::of(&name), ..host });
         self.network.recorder.add_host(id, &name);
         self.trace.hosts.push(name);
         Ok((id, path))
@@ -208,7 +219,7 @@ impl Supervisor {
         }
     }
 
-    fn signal_host(&mut self, host: HostId, signal: i32) -> usize {
+    pub(in crate::engine) fn signal_host(&mut self, host: HostId, signal: i32) -> usize {
         let mut processes = self.processes_on(host);
         processes.retain(|process| *process != self.first);
         if !matches!(signal, libc::SIGSTOP | libc::SIGCONT) {

@@ -216,7 +216,7 @@ impl Supervisor {
     }
 
     /// `None` if the file is not a simulated socket.
-    pub(super) fn socket_of(&self, file: &File) -> Option<SocketId> {
+    pub(in crate::engine) fn socket_of(&self, file: &File) -> Option<SocketId> {
         // A file of another kind may have the same inode number.
         if file.kind == libc::S_IFSOCK { self.network.find(file.id.inode) } else { None }
     }

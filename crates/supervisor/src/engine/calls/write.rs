@@ -177,6 +177,7 @@ impl Supervisor {
             self.trace.record_bytes(&bytes);
         }
         if file.is_always_ready() {
+            self.count_written_bytes(call.host, transfer.buffers.len());
             self.write_file(call, &file, options.flags)
         } else {
             self.write_kernel_stream(call, file, &transfer)
@@ -272,9 +273,11 @@ impl Supervisor {
         let outgoing = Outgoing { bytes, options, is_continuation: call.done > 0 };
         let Sent { len, receiver } = self.network.send(id, file.fd.as_fd(), &outgoing)?;
         self.trace.record_bytes(&bytes[..len]);
+        self.note_progress(call.thread);
         if receiver != call.host && call.host != HostId::FIRST && !outgoing.is_continuation {
             let now = self.clock.now();
             self.host_mut(call.host).note_message(receiver, now);
+            self.sample_normal_behavior(call.host);
         }
         Ok(len)
     }
