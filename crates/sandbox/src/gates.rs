@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rashomon_core::NodeId;
-use rashomon_supervisor::{Control, Link};
+use rashomon_supervisor::{Control, Link, MessageCounts};
 
 use crate::virtual_time::{cut_links, failed};
 use crate::{Links, Sandbox, SandboxError};
@@ -35,7 +35,7 @@ impl VirtualLinks {
     }
 
     /// The number of messages that have ever arrived on these links.
-    pub fn delivered_messages(self, links: &Links) -> Result<u64, SandboxError> {
+    pub fn delivered_messages(self, links: &Links) -> Result<MessageCounts, SandboxError> {
         self.0.delivered_messages(addresses(links)).map_err(failed)
     }
 

@@ -126,6 +126,17 @@ pub struct HostStatus {
     pub affected_requests: u64,
 }
 
+/// The messages that have arrived on some links.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct MessageCounts {
+    /// Including those that open or close a connection.
+    pub all: u64,
+    /// Those with the same bytes as a recent one on their link.
+    pub repeated: u64,
+    /// Those with other bytes.
+    pub new: u64,
+}
+
 /// The end of a process.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Exit {
@@ -384,7 +395,7 @@ impl Control {
     }
 
     /// How many messages have ever arrived on these links.
-    pub fn delivered_messages(self, links: BTreeSet<Link>) -> io::Result<u64> {
+    pub fn delivered_messages(self, links: BTreeSet<Link>) -> io::Result<MessageCounts> {
         self.request(&Request::DeliveredMessages(links))
     }
 

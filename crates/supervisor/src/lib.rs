@@ -37,7 +37,7 @@ mod wall_clock;
 
 pub use budget::{Allowance, Budget, NodeMeter, Overrun, Pressure, Reading, Resource, memory_of};
 pub use control::{
-    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, OperationFilter, ReachedOperation,
+    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, MessageCounts, OperationFilter, ReachedOperation,
     Responses, Traffic,
 };
 pub use engine::{CrashSite, FatalTrap, supervise};

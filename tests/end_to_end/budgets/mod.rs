@@ -5,8 +5,8 @@ use rashomon_testing::shifted_seed;
 use crate::rashomon::{Run, has};
 
 const RUNAWAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/end_to_end/budgets/runaway.toml");
-const SIMULATED: &str = "--simulate --kernel-behavior none --initial-data empty --scenario timed";
-const ONE_KILL: &str = "--nemesis kill --fault-gap 1s --fault-duration 500ms --time-limit 3s";
+const SIMULATED: &str = "--simulate --kernel-behavior none --initial-data empty";
+const ONE_KILL: &str = "--scenario timed --nemesis kill --fault-gap 1s --fault-duration 500ms --time-limit 3s";
 const NO_FAULTS: &str = "--nemesis none --time-limit 2s";
 
 fn run(mode: &str, options: &str) -> Option<Run> {

@@ -3,6 +3,9 @@
 //! Computing takes no virtual time, so on a fast network such a livelock would use minutes of CPU time for each second of the run.
 //! But a long catch-up and very frequent heartbeats look like a loop, too. So the network only becomes as slow as it is with other
 //! seeds from the start. Longer delays would be a fault that nobody has planned, and could cause or excuse a failure.
+//!
+//! A catch-up sends new data, and heartbeats keep their rate. If the nodes only send the same few messages again and again, much
+//! faster than when they worked, the loop is certain, and nobody has to wait for its end.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -11,6 +14,7 @@ use std::time::Duration;
 use anyhow::Result;
 use rashomon_core::NodeId;
 use rashomon_sandbox::{Links, VirtualLinks};
+use rashomon_supervisor::MessageCounts;
 use tokio::time::sleep;
 
 use super::Run;
@@ -24,6 +28,12 @@ const MAX_EXCESS: u64 = 500;
 const EXCESS_PER_SUCCESS: u64 = 5;
 /// A transfer in many small steps is done after this many intervals.
 const MIN_BUSY_INTERVALS: u32 = 8;
+/// Each message with new bytes makes up for this many repeated ones, such as its header and its acknowledgement.
+const REPETITIONS_PER_NEW_MESSAGE: u64 = 9;
+/// Heartbeats may become this many times as frequent during an outage.
+const HEARTBEAT_FACTOR: u64 = 2;
+/// Beyond all that, this many repeated messages prove a loop.
+const MAX_REPETITIONS: u64 = 1500;
 
 /// The number of messages between some nodes. Only virtual time can count them.
 pub(super) struct MessageCounter {
@@ -38,12 +48,39 @@ impl MessageCounter {
         let Some(network) = VirtualLinks::current().filter(|_| nodes.len() > 1) else { return Ok(None) };
         let pairs = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
         let links: Links = pairs.filter(|(from, to)| from != to).collect();
-        let at_start = network.delivered_messages(&links)?;
+        let at_start = network.delivered_messages(&links)?.all;
         Ok(Some(Self { network, links, at_start }))
     }
 
     pub(super) fn read(&self) -> Result<u64> {
-        Ok(self.network.delivered_messages(&self.links)? - self.at_start)
+        Ok(self.network.delivered_messages(&self.links)?.all - self.at_start)
+    }
+
+    fn totals(&self) -> Result<MessageCounts> {
+        Ok(self.network.delivered_messages(&self.links)?)
+    }
+}
+
+/// The repeated messages that neither heartbeats nor new messages explain.
+#[derive(Default)]
+struct Repetitions {
+    /// Since the last success of a request.
+    excess: u64,
+    /// Sorted: how many there were in each interval with a success.
+    normal_counts: Vec<u64>,
+}
+
+impl Repetitions {
+    fn add_interval(&mut self, before: MessageCounts, after: MessageCounts, has_success: bool) {
+        let repeated = after.repeated - before.repeated;
+        if has_success {
+            let position = self.normal_counts.partition_point(|count| *count < repeated);
+            self.normal_counts.insert(position, repeated);
+            self.excess = 0;
+        } else if let Some(median) = self.normal_counts.get(self.normal_counts.len() / 2) {
+            let explained = median * HEARTBEAT_FACTOR + (after.new - before.new) * REPETITIONS_PER_NEW_MESSAGE;
+            self.excess = (self.excess + repeated).saturating_sub(explained);
+        }
     }
 }
 
@@ -67,17 +104,23 @@ impl Run<'_> {
         let operations = || self.workload.counts.read().iter().sum::<u64>();
         let mut excess: u64 = 0;
         let mut busy_intervals = 0;
+        let mut repetitions = Repetitions::default();
+        let max_repetitions = self.plan.run_budget.scale(MAX_REPETITIONS).max(MAX_REPETITIONS);
         loop {
-            let messages_before = counter.read()?;
+            let before = counter.totals()?;
+            let [successes_before, ..] = self.workload.counts.read();
             let operations_before = operations();
             sleep(POLL_INTERVAL).await;
-            let messages = counter.read()? - messages_before;
+            let after = counter.totals()?;
+            let messages = after.all - before.all;
             let per_follower = MESSAGES_PER_FOLLOWER + (operations() - operations_before) * MESSAGES_PER_OPERATION;
             let expected = followers * per_follower;
             excess = (excess + messages).saturating_sub(expected);
             busy_intervals = if messages > expected { busy_intervals + 1 } else { 0 };
 
             let [successes, ..] = self.workload.counts.read();
+            repetitions.add_interval(before, after, successes > successes_before);
+            self.has_endless_messages.set(repetitions.excess > max_repetitions);
             if excess > MAX_EXCESS + successes * EXCESS_PER_SUCCESS {
                 counter.network.use_slowest_network()?;
                 if busy_intervals >= MIN_BUSY_INTERVALS {

@@ -97,6 +97,8 @@ struct Run<'a> {
     round_log: RefCell<RoundLog>,
     /// How often the nodes were found to exchange messages without end.
     message_loops: Cell<u64>,
+    /// Whether they only repeat the same ones, and serve no request.
+    has_endless_messages: Cell<bool>,
     progress: &'a Progress,
 }
 

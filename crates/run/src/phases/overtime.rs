@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use rashomon_plan::WaitEnd;
 use rashomon_sandbox::is_in_virtual_time;
+use rashomon_supervisor::Allowance;
 use tokio::time::{Instant, sleep};
 
 use super::Run;
@@ -16,12 +17,13 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) struct Overtime<'a> {
     run: &'a Run<'a>,
     earlier_message_loops: u64,
+    allowance: Allowance,
 }
 
 impl Overtime<'_> {
     /// False once waiting can't show anything more, or has become expensive.
     pub(super) fn can_go_on(&self) -> bool {
-        !self.run.is_broken() && self.run.message_loops.get() == self.earlier_message_loops
+        !self.run.is_broken() && self.run.message_loops.get() == self.earlier_message_loops && !self.allowance.is_spent()
     }
 
     async fn cut_short(&self) {
@@ -44,7 +46,7 @@ impl Run<'_> {
         is_in_virtual_time().then(|| {
             self.workload.throttle.set(true);
             self.watch.slow_down();
-            Overtime { run: self, earlier_message_loops: self.message_loops.get() }
+            Overtime { run: self, earlier_message_loops: self.message_loops.get(), allowance: Allowance::start() }
         })
     }
 

@@ -80,6 +80,7 @@ impl<'a> Run<'a> {
             stop,
             violated,
             round_log: Default::default(),
+            has_endless_messages: false.into(),
             message_loops: Default::default(),
             is_stalled: false.into(),
             hung_shutdowns: Default::default(),

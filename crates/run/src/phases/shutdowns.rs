@@ -47,11 +47,15 @@ impl<'a> Shutdowns<'a> {
         if self.examined.borrow().contains(&node) {
             return Ok(());
         }
-        tokio::select! {
+        // The stop is no excuse for a busy loop.
+        self.run.budget.set_faults(false);
+        let examined = tokio::select! {
             biased;
             () = shutdown.ended() => Ok(()),
             examined = self.examine(node) => examined,
-        }
+        };
+        self.run.budget.set_faults(true);
+        examined
     }
 
     async fn examine(&self, node: NodeId) -> Result<()> {

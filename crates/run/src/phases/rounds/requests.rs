@@ -185,7 +185,7 @@ impl Player<'_> {
         wait.attempts.values_mut().for_each(|attempt| *attempt = None);
         let limit = wait.started.elapsed() + run.plan.system.info().ready_deadline;
         let mut has_succeeded = self.serve(&mut wait, limit).await?;
-        if !has_succeeded {
+        if !has_succeeded && !self.is_livelocked(&wait) {
             // The last requests may have been lost long before the cluster has recovered. Their clients are free by now.
             let limit = self.timeout(Duration::ZERO) + self.failovers.assumed;
             has_succeeded = self.serve(&mut self.start_wait(Request::Write)?, limit).await?;
@@ -276,6 +276,9 @@ impl Player<'_> {
                 wait.has_loop = true;
                 self.log("the connected nodes exchange messages without end".into());
             }
+            if self.is_livelocked(wait) {
+                return Ok(false);
+            }
             if passed_at.elapsed() >= failover / 2 {
                 passed_at = Instant::now();
                 let lagging = self.gates.keys().copied().filter(|node| self.gate_of(*node) == Gate::Lagging);
@@ -283,6 +286,11 @@ impl Player<'_> {
             }
             self.check_effects().await;
         }
+    }
+
+    /// Whether the verdict is certain. Each further second of such a wait would cost about as much processor time.
+    fn is_livelocked(&self, wait: &Wait) -> bool {
+        wait.has_loop && wait.errors > 0 && self.run.has_endless_messages.get() && self.must_serve()
     }
 
     fn repeat_request(&self, wait: &mut Wait, limit: Duration) {

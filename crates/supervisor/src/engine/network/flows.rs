@@ -110,7 +110,7 @@ impl Network {
         if let Some(link) = packet.route.link()
             && !packet.is_continuation
         {
-            self.links.count_delivered(link);
+            self.links.count_delivered(link, packet.payload.bytes());
         }
         self.acknowledge(id, &packet);
         self.schedule_flow(id);

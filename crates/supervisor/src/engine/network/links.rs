@@ -1,10 +1,10 @@
 //! The latency and the faults of each link between two hosts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rashomon_core::{Rng, Time};
 
-use crate::{Disturbance, Link};
+use crate::{Disturbance, Link, MessageCounts, RunHash};
 
 /// The seed chooses one of these networks.
 const MAX_LATENCIES_NS: [u64; 3] = [200_000, 1_000_000, SLOWEST_MAX_LATENCY_NS];
@@ -12,6 +12,8 @@ const SLOWEST_MAX_LATENCY_NS: u64 = 4_000_000;
 /// The headers of IPv4, and of TCP with timestamps.
 const HEADER_BYTES: u64 = 52;
 const US_PER_BYTE_AT_ONE_KBIT: u64 = 8000;
+/// A loop with more different messages on one link is not seen to repeat itself.
+const RECENT_MESSAGES: usize = 32;
 
 pub(in crate::engine) struct Links {
     pub(in crate::engine) cut: BTreeSet<Link>,
@@ -30,7 +32,9 @@ struct LinkState {
     rng: Option<Rng>,
     /// When all earlier packets will have passed the limit of the bandwidth.
     busy_until: Time,
-    delivered: u64,
+    delivered: MessageCounts,
+    /// The newest last.
+    recent_messages: VecDeque<RunHash>,
     /// Including the packets that a gate has held.
     dropped: u64,
     disturbed: u64,
@@ -60,16 +64,36 @@ impl Links {
         (dropped, disturbed)
     }
 
-    pub(in crate::engine) fn delivered_messages(&self, links: &BTreeSet<Link>) -> u64 {
-        links.iter().filter_map(|link| self.states.get(link)).map(|state| state.delivered).sum()
+    pub(in crate::engine) fn delivered_messages(&self, links: &BTreeSet<Link>) -> MessageCounts {
+        let mut sum = MessageCounts::default();
+        for LinkState { delivered, .. } in links.iter().filter_map(|link| self.states.get(link)) {
+            sum.all += delivered.all;
+            sum.repeated += delivered.repeated;
+            sum.new += delivered.new;
+        }
+        sum
     }
 
     pub(in crate::engine) fn use_slowest_network(&mut self) {
         self.max_latency_ns = SLOWEST_MAX_LATENCY_NS;
     }
 
-    pub(super) fn count_delivered(&mut self, link: Link) {
-        self.states.entry(link).or_default().delivered += 1;
+    pub(super) fn count_delivered(&mut self, link: Link, bytes: &[u8]) {
+        let LinkState { delivered, recent_messages, .. } = self.states.entry(link).or_default();
+        delivered.all += 1;
+        if bytes.is_empty() {
+            return;
+        }
+        let hash = RunHash::default().with(bytes);
+        if recent_messages.contains(&hash) {
+            delivered.repeated += 1;
+            return;
+        }
+        delivered.new += 1;
+        if recent_messages.len() == RECENT_MESSAGES {
+            recent_messages.pop_front();
+        }
+        recent_messages.push_back(hash);
     }
 
     pub(super) fn count_blocked(&mut self, link: Link) {
