@@ -80,7 +80,10 @@ fn is_outage(check: &CheckResult) -> bool {
 
 fn shows_outage(anomaly: &Anomaly) -> bool {
     anomaly.kind == UNSERVED_TEST
-        || matches!(anomaly.known_kind(), Some(KnownKind::Crash | KnownKind::NoRecovery | KnownKind::Runaway | KnownKind::ErrorInLog))
+        || matches!(
+            anomaly.known_kind(),
+            Some(KnownKind::Crash | KnownKind::NoRecovery | KnownKind::Runaway | KnownKind::ErrorInLog)
+        )
 }
 
 /// Names the calls that have not excused an outage. The bug may be in a fallback that the server rarely uses elsewhere.

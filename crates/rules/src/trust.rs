@@ -16,7 +16,8 @@ pub(crate) const DATA_FOLDER_ADVICE: &str = "keep the data below {{ data }}, or 
 /// All problems of a run. Causes come before their consequences.
 pub(crate) fn problems(run: &FinishedRun, faults: &[FaultInterval], checks: &[CheckResult]) -> Vec<TrustProblem> {
     let plan = &run.plan;
-    let mut problems = Vec::from_iter(run.observed.over_budget.iter().map(|limit| Untrusted::OverBudget.because(limit)));
+    let mut problems =
+        Vec::from_iter(run.observed.over_budget.iter().map(|limit| Untrusted::OverBudget.because(limit)));
     if checks.iter().all(|check| check.checker.verdict != Verdict::Invalid) {
         problems.extend(undecided_check(checks));
         problems.extend(unconfirmed_stop(run));

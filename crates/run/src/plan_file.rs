@@ -9,7 +9,9 @@ use anyhow::{Context, Result, bail, ensure};
 use rashomon_core::NodeId;
 use rashomon_history::history_file;
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::{Environment, OLDEST_PLAN_VERSION, PLAN_VERSION, Plan, SavedPlan, Script, SystemRef, split_version};
+use rashomon_plan::{
+    Environment, OLDEST_PLAN_VERSION, PLAN_VERSION, Plan, SavedPlan, Script, SystemRef, split_version,
+};
 use rashomon_verdict::VerdictFile;
 use serde::Serialize;
 use serde_json::Value;

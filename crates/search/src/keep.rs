@@ -272,7 +272,8 @@ impl Keeper<'_> {
         let has_all_results = verdict.checkers.iter().all(|checker| checker.verdict != Verdict::Unknown);
         // Without the outage, more requests would succeed.
         let mut kinds = verdict.anomalies.iter().filter_map(|anomaly| anomaly.known_kind());
-        let has_outage = kinds.any(|kind| matches!(kind, KnownKind::Crash | KnownKind::NoRecovery | KnownKind::Runaway));
+        let has_outage =
+            kinds.any(|kind| matches!(kind, KnownKind::Crash | KnownKind::NoRecovery | KnownKind::Runaway));
         let sends_requests = plan.script.as_ref().is_none_or(|script| !script.operations.is_empty());
         let can_pass = sends_requests && (has_outage || (meets_goals && has_all_results));
         can_pass && has_failure(verdict, &self.failure.signature)

@@ -37,8 +37,8 @@ mod wall_clock;
 
 pub use budget::{Allowance, Budget, NodeMeter, Overrun, Pressure, Reading, Resource, memory_of};
 pub use control::{
-    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, MessageCounts, OperationFilter, ReachedOperation,
-    Responses, Traffic,
+    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, MessageCounts, OperationFilter,
+    ReachedOperation, Responses, Traffic,
 };
 pub use engine::{CrashSite, FatalTrap, supervise};
 pub use isolation::{Core, PrivateFiles};

@@ -30,8 +30,10 @@ pub struct Options {
     pub budget: Budget,
     /// It has a folder with the name of each of these hosts, for its log and its data.
     pub node_folders: PathBuf,
-    /// After this real time, the run ends as if its budget were spent. Such a run can't be repeated.
+    /// After this real time, the first process is asked to end the run. Such a run can't be repeated.
     pub real_time_limit: Option<Duration>,
+    /// Whether it may then still do its last checks. Otherwise the run ends as if its budget were spent.
+    pub may_wind_down: bool,
     /// The processor time that a thread may use between two system calls, and the real time that it may wait in one.
     pub spin_limit: Duration,
     /// The loops with which earlier runs have [ended](crate::Ending::NewSpinLoop). Those of other builds are ignored.
@@ -72,6 +74,7 @@ impl Options {
             budget: Budget::UNLIMITED,
             node_folders: PathBuf::new(),
             real_time_limit: None,
+            may_wind_down: false,
             spin_limit: Duration::from_secs(10),
             spin_loops: Vec::new(),
             records_events: false,

@@ -29,7 +29,9 @@ fn expect_runaway(run: &Run, signature: &str, line: &str) {
 fn a_retry_loop_is_a_finding_whether_the_server_listens_or_not() {
     for mode in ["retry", "background-retry"] {
         // A search with so little time does not repeat the failure.
-        let Some(search) = run(mode, &format!("{SIMULATED} {ONE_KILL} --for 1s --count 1 --shrink-time 0s")) else { return };
+        let Some(search) = run(mode, &format!("{SIMULATED} {ONE_KILL} --for 1s --count 1 --shrink-time 0s")) else {
+            return;
+        };
         expect_runaway(&search, "runaway: busy loop in open_snapshot", "the snapshot is missing");
     }
 }
@@ -63,7 +65,9 @@ fn a_run_that_is_only_too_expensive_is_unknown_until_its_budget_is_raised() {
 
 #[test]
 fn the_steps_of_a_run_are_limited() {
-    let Some(run) = run("polling", &format!("{SIMULATED} --nemesis none --time-limit 1m --run-budget 0.01")) else { return };
+    let Some(run) = run("polling", &format!("{SIMULATED} --nemesis none --time-limit 1m --run-budget 0.01")) else {
+        return;
+    };
     // Its memory is over that limit, too, on some machines.
     run.output.expect_printed(2, &["too expensive"]);
 }

@@ -13,8 +13,8 @@ use rashomon_search::{EndedRun, RandomSearch, RunRecord, SearchEnd, Strategy};
 use super::{Campaign, Files, Observer, Uploads};
 use crate::{CampaignPlan, CampaignRun, Expectation, Records, RunStatus, Stopped};
 
-/// A run that is in progress at the end of a search gets this much more time.
-const TIME_TO_FINISH: Duration = Duration::from_secs(5);
+/// However short a search is, it may take this long to get its first verdict.
+const TIME_FOR_FIRST_VERDICT: Duration = Duration::from_secs(60);
 
 pub(super) struct CampaignStrategy<'a> {
     campaign: &'a Campaign,
@@ -28,8 +28,8 @@ pub(super) struct CampaignStrategy<'a> {
     searches: Vec<RandomSearch>,
     /// The indexes of the searches that take turns, so that all get their share if the time is short.
     turns: VecDeque<usize>,
-    /// When the runs of these searches end early; `None` if they have a number of runs instead of a time.
-    cut_off_at: Option<Instant>,
+    /// That of the runs that these searches need; `None` if they have a number of runs instead of a time.
+    deadline: Option<Deadline>,
     /// For each run in progress, by its number: the index of its search, and its deadline.
     in_progress: HashMap<u64, (usize, Option<Deadline>)>,
     next_number: u64,
@@ -79,7 +79,7 @@ impl<'a> CampaignStrategy<'a> {
             has_finding: searches.iter().any(|search| search.end() == Some(SearchEnd::Finding)),
             searches,
             turns: VecDeque::new(),
-            cut_off_at: None,
+            deadline: None,
             in_progress: HashMap::new(),
             next_number: 0,
             started_at: Instant::now(),
@@ -90,7 +90,8 @@ impl<'a> CampaignStrategy<'a> {
 
     /// Chooses the combinations of the next search, by their indexes.
     pub(super) fn select(&mut self, combinations: Vec<usize>, deadline: Option<Instant>) {
-        self.cut_off_at = deadline.and_then(|deadline| deadline.checked_add(TIME_TO_FINISH));
+        let earliest_end = Instant::now() + TIME_FOR_FIRST_VERDICT;
+        self.deadline = deadline.map(|at| Deadline { at, wind_down_at: Some(at.max(earliest_end)) });
         self.turns = combinations.into();
         self.next_number = 0;
     }
@@ -111,7 +112,7 @@ impl<'a> CampaignStrategy<'a> {
         })
     }
 
-    /// Whether a search could have no verdict without its next run, however long that takes.
+    /// Whether a search could have no verdict without its next run.
     fn needs_next_run(&self, index: usize) -> bool {
         let runs = self.searches[index].summary().runs;
         runs.finished() == runs.thin || runs.finished() < self.plan.combinations[index].min_count
@@ -178,7 +179,8 @@ impl Strategy for CampaignStrategy<'_> {
                 Ok((plan, mut request)) => {
                     let reached = self.records.coverage(&self.plan.combinations[index]);
                     request.coverage = Some(reached.map(|reached| reached.sum.clone()).unwrap_or_default());
-                    request.deadline = self.cut_off_at.map(|at| Deadline { at, cuts_off: !self.needs_next_run(index) });
+                    let with_cut_off = self.deadline.map(|deadline| Deadline { wind_down_at: None, ..deadline });
+                    request.deadline = if self.needs_next_run(index) { self.deadline } else { with_cut_off };
                     self.in_progress.insert(self.next_number, (index, request.deadline));
                     self.next_number += 1;
                     return Some((plan, request));

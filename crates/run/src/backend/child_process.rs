@@ -11,7 +11,10 @@ use rashomon_plan::{Environment, Plan};
 use rashomon_verdict::Verdict;
 use rashomon_verdict::describe::{clip, duration};
 
-use super::{Backend, Capabilities, CheckedRun, Deadline, Foreground, Location, RunOutcome, RunRequest, run_in_foreground};
+use super::{
+    Backend, Capabilities, CheckedRun, Deadline, Foreground, Location, RunOutcome, RunRequest, run_in_foreground,
+    time_until,
+};
 use crate::plan_file::read_loaded;
 use crate::process::{CapturedOutput, ChildRuns, command, program, receive_plan, with_input};
 use crate::results::{LateMasking, RunFolder, UNMASKED_SECRETS, read_verdict};
@@ -24,7 +27,7 @@ const MAX_MESSAGE_CHARS: usize = 1000;
 pub(super) type ChildResult = Result<CheckedRun, String>;
 
 /// The folder, the coverage and the deadline of a request. A `PathBuf` can only be serialized if it is UTF-8.
-type ChildOptions = (OsString, Option<Coverage>, Option<(Duration, bool)>);
+type ChildOptions = (OsString, Option<Coverage>, Option<(Duration, Option<Duration>)>);
 
 /// The backend for real time. It also runs plans of the other environments.
 pub struct ChildProcess {
@@ -86,7 +89,8 @@ impl ChildProcess {
         // Hosts of the user still have the keys of earlier runs.
         let plan = with_new_keys(plan.clone());
         let path = folder.path().as_os_str();
-        let deadline = request.deadline.map(|deadline| (deadline.remaining(), deadline.cuts_off));
+        let deadline =
+            request.deadline.map(|deadline| (time_until(deadline.at), deadline.wind_down_at.map(time_until)));
         let child = match &self.children.restart {
             Some(restart) => {
                 with_input(restart.command_in_sandbox(), &serde_json::to_vec(&(&plan, path, &restart.state))?)
@@ -137,8 +141,10 @@ impl ChildProcess {
 /// The input is not that of [`ChildProcess`].
 pub fn run_for_parent(systems: &dyn Systems) -> Result<ExitCode> {
     let (plan, (folder, coverage, deadline)): (Plan, ChildOptions) = receive_plan(systems)?;
-    let deadline = deadline.map(|(remaining, cuts_off)| Deadline { at: Instant::now() + remaining, cuts_off });
-    let request = RunRequest { coverage: coverage.map(Into::into), deadline, ..RunRequest::saved(Location::At(folder.into())) };
+    let after = |time| Instant::now() + time;
+    let deadline = deadline.map(|(end, wind_down)| Deadline { at: after(end), wind_down_at: wind_down.map(after) });
+    let request =
+        RunRequest { coverage: coverage.map(Into::into), deadline, ..RunRequest::saved(Location::At(folder.into())) };
     match run_in_foreground(&plan, &request, Progress::quiet) {
         Ok(Foreground::Exit(code)) => return Ok(ExitCode::from(code)),
         Ok(Foreground::Ran(outcome)) => print_result(Ok(outcome))?,

@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use rashomon_plan::{Environment, Plan};
 use rashomon_sandbox::{Entered, Inside, enter, enter_with_subordinate_ids};
 
-use super::{CheckedRun, Location, RunOutcome, RunRequest, backend, prepared_backend};
+use super::{CheckedRun, Deadline, Location, RunOutcome, RunRequest, backend, prepared_backend};
 use crate::clients::Stop;
 use crate::phases::run_until;
 use crate::process::ChildRuns;
@@ -27,9 +27,7 @@ pub enum Foreground {
 pub fn run_in_foreground(plan: &Plan, request: &RunRequest, progress: fn() -> Progress) -> Result<Foreground> {
     let listen = || stop_on_interrupt().inspect(|stop| end_when_cut_off(stop.clone(), request));
     let outcome = match plan.environment {
-        Environment::Hosts => {
-            control(plan, &request.location, None, &LateMasking::start()?, progress(), listen)?
-        }
+        Environment::Hosts => control(plan, &request.location, None, &LateMasking::start()?, progress(), listen)?,
         Environment::Sandbox => {
             plan.prepare().map_err(|error| system_error(&error))?;
             let masking = LateMasking::start()?;
@@ -54,9 +52,9 @@ pub fn run_in_foreground(plan: &Plan, request: &RunRequest, progress: fn() -> Pr
 
 /// Must be called inside of a runtime.
 fn end_when_cut_off(stop: Stop, request: &RunRequest) {
-    let Some(deadline) = request.deadline.filter(|deadline| deadline.cuts_off) else { return };
+    let Some(time) = request.deadline.and_then(Deadline::cut_off_at) else { return };
     tokio::spawn(async move {
-        tokio::time::sleep_until(deadline.at.into()).await;
+        tokio::time::sleep_until(time.into()).await;
         stop.request_early_end();
     });
 }

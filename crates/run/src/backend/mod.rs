@@ -16,6 +16,7 @@ pub use child_process::{ChildProcess, run_for_parent};
 pub use embedded::embedded_backend;
 pub use foreground::{Foreground, run_in_foreground};
 pub use outcome::{CheckedRun, RunError, RunOutcome};
+pub(crate) use request::time_until;
 pub use request::{Deadline, Keep, Location, RunRequest};
 
 /// Runs plans in one environment: in real time, in virtual time, or in the simulation.

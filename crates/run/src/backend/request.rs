@@ -17,6 +17,8 @@ use crate::results::{RunFolder, no_links};
 /// How long the processes of a killed run may take to disappear.
 const LEFTOVER_TIMEOUT: Duration = Duration::from_secs(10);
 const LEFTOVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// A run that is in progress at the end of a search gets this much more time.
+const TIME_TO_FINISH: Duration = Duration::from_secs(5);
 
 /// How to run a plan. By default, no files are kept.
 #[derive(Clone, Default)]
@@ -41,25 +43,31 @@ pub struct RunRequest {
     pub deadline: Option<Deadline>,
 }
 
-/// The end of a search. An expensive failure is not repeated if that would take much of the time until then.
+/// The end of a search. A run of real servers is cut off soon after it, and then counts as interrupted, unless it has shown a
+/// violation. An expensive failure is not repeated if that would take much of the time until then.
 #[derive(Clone, Copy, Debug)]
 pub struct Deadline {
     /// In real time.
     pub at: Instant,
-    /// Whether a run of real servers ends early at that time. It then counts as interrupted, unless it has shown a violation.
-    pub cuts_off: bool,
+    /// Set if the search needs the verdict of this run. It is then not cut off. In virtual time, it skips to its last checks at this time.
+    pub wind_down_at: Option<Instant>,
 }
 
 impl Deadline {
-    /// Whether a run that ends now may have ended early.
+    /// Whether a run that ends now may lack its last checks.
     #[must_use]
     pub fn has_cut_off(self) -> bool {
-        self.cuts_off && self.remaining().is_zero()
+        self.cut_off_at().is_some_and(|time| Instant::now() >= time)
     }
 
-    pub(crate) fn remaining(self) -> Duration {
-        self.at.saturating_duration_since(Instant::now())
+    pub(crate) fn cut_off_at(self) -> Option<Instant> {
+        self.at.checked_add(TIME_TO_FINISH).filter(|_| self.wind_down_at.is_none())
     }
+}
+
+/// Zero if it has passed.
+pub(crate) fn time_until(time: Instant) -> Duration {
+    time.saturating_duration_since(Instant::now())
 }
 
 /// The folder of a run.

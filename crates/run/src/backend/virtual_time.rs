@@ -45,6 +45,7 @@ impl VirtualTime {
         let options = RunOptions {
             until: request.stop_at,
             keeps_details,
+            wind_down_at: request.deadline.and_then(|deadline| deadline.wind_down_at),
             coverage: request.coverage.clone(),
             ..RunOptions::default()
         };

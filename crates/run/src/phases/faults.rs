@@ -62,6 +62,7 @@ impl Run<'_> {
                 workload.traffic.mark_fault();
                 changed_at = Some(Instant::now());
             }
+            self.budget.set_faults(false);
             self.budget.set_nemesis_running(false);
             // The run may have ended already.
             let _ = healed.send(changed_at);
@@ -79,6 +80,7 @@ impl Run<'_> {
                     self.reach_time_limit(&delay, stalls).await;
                     self.complete_paced_faults(pending).await;
                 } => {}
+                () = self.budget.out_of_time() => {}
                 // The last round has ended.
                 () = end_faults.requested() => {}
             }

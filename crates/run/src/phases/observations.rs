@@ -70,9 +70,7 @@ impl UncheckedRun {
         let (excerpt, streamed) = self.long_run.streamed.unzip();
         let history = match excerpt.map_or_else(|| whole_history(&folder.history(), &self.unwritten_history), Ok) {
             // The verdict reports why no operation was sent.
-            Err(HistoryError::Empty { .. }) if is_aborted || !plan.sends_requests() => {
-                History::default()
-            }
+            Err(HistoryError::Empty { .. }) if is_aborted || !plan.sends_requests() => History::default(),
             history => history.context("reading back what was recorded")?,
         };
         let run = FinishedRun { observed: self.observed, streamed, ..FinishedRun::new(plan.clone(), history) };

@@ -23,7 +23,9 @@ pub(super) struct Overtime<'a> {
 impl Overtime<'_> {
     /// False once waiting can't show anything more, or has become expensive.
     pub(super) fn can_go_on(&self) -> bool {
-        !self.run.is_broken() && self.run.message_loops.get() == self.earlier_message_loops && !self.allowance.is_spent()
+        !self.run.is_broken()
+            && self.run.message_loops.get() == self.earlier_message_loops
+            && !self.allowance.is_spent()
     }
 
     async fn cut_short(&self) {

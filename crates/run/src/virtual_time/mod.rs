@@ -39,7 +39,7 @@ use rashomon_plan::{ClockStart, Plan};
 use rashomon_supervisor::{Ending, HeldThread, HostId, Options, Report, RunHash, SiteCounts, Trace};
 use rashomon_verdict::{Goal, GoalId, Required};
 
-use crate::Deadline;
+use crate::backend::{Deadline, time_until};
 use crate::environment::prepare_files;
 use crate::phases::{ObservedRun, UncheckedRun, budget_of};
 use crate::process::{ChildRuns, input_file, program_command};
@@ -74,6 +74,8 @@ pub(crate) struct RunOptions {
     pub(crate) keeps_details: bool,
     /// See [`RunRequest::coverage`](crate::RunRequest::coverage).
     pub(crate) coverage: Option<Arc<Coverage>>,
+    /// See [`Deadline::wind_down_at`].
+    pub(crate) wind_down_at: Option<Instant>,
     /// Whether such holds happen at system calls instead, which needs no breakpoints.
     pub(crate) skips_holds_in_code: bool,
     /// Ends the holds before the one that has made another thread spin.
@@ -151,7 +153,7 @@ fn simulate_from(
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
-        Ending::Exited { .. } | Ending::OverBudget if report.overrun.is_some() || report.is_cut_off => {
+        Ending::Exited { .. } | Ending::OverBudget if report.overrun.is_some() || children.is_cut_off() => {
             UncheckedRun::default()
         }
         // The copy may be to blame, for example with a stale PID file. A run that ages its own data also restarts the nodes.
@@ -176,7 +178,7 @@ fn simulate_from(
         _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
     observations.overrun = report.overrun;
-    if report.is_cut_off {
+    if report.is_cut_off && options.wind_down_at.is_none() {
         observations.observed.harness_error = Some("the time of the search was up".into());
     }
     observations.observed.rejected_calls = rejected;
@@ -358,7 +360,8 @@ fn supervisor_job(
             time_limit: Duration::from_millis(plan.time_limit_ms) * 2 + EXTRA_TIME,
             budget: budget_of(plan),
             node_folders: Path::new(RUN_FOLDER).join("nodes"),
-            real_time_limit: children.deadline.filter(|deadline| deadline.cuts_off).map(Deadline::remaining),
+            real_time_limit: options.wind_down_at.or(children.deadline.and_then(Deadline::cut_off_at)).map(time_until),
+            may_wind_down: options.wind_down_at.is_some(),
             spin_loops,
             records_events: options.keeps_details,
             counted_hosts: hosts_with_aimed_faults(plan),

@@ -33,7 +33,7 @@ pub(crate) fn simulate_and_rule_out_probes(
 ) -> Result<VirtualRun> {
     let first = simulate(children, plan, options, folder);
     // Further runs would have no time either, or would be as expensive.
-    if children.is_cut_off() || first.as_ref().is_ok_and(is_only_too_expensive) {
+    if children.is_cut_off() || first.as_ref().is_ok_and(|run| run.is_cut_off || is_only_too_expensive(run)) {
         return first;
     }
     if let Ok(run) = &first {

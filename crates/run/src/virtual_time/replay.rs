@@ -14,6 +14,7 @@ use rashomon_verdict::{Remark, Replay, Verdict};
 
 use super::machine::{self, Properties};
 use super::{RunOptions, Trace, VirtualRun, simulate};
+use crate::backend::time_until;
 use crate::plan_file::{PlanFile, PlanOfRun};
 use crate::process::ChildRuns;
 use crate::results::{RunFolder, no_links, write_bytes, write_json};
@@ -101,7 +102,7 @@ impl VirtualRun {
         let Some(deadline) = children.deadline else { return true };
         // Only the repetition shows that our breakpoints have not caused a crash.
         let has_crash = self.checked.verdict.failures.iter().any(|failure| failure.signature.is_crash());
-        let is_cheap = self.duration <= CHEAP_RUN.max(deadline.remaining() / REMAINING_TIME_PART);
+        let is_cheap = self.duration <= CHEAP_RUN.max(time_until(deadline.at) / REMAINING_TIME_PART);
         !self.is_cut_off && (is_cheap || (has_crash && self.has_probes))
     }
 

@@ -34,7 +34,8 @@ pub fn random_plan(options: &TestOptions, seed: u64) -> Result<Plan, PlanError> 
     if let Some(test) = &options.regression_test {
         let clock_start = options.clock_start.or(test.plan.clock_start);
         let varied = variation(test, test.variation_kind(seed), seed);
-        let run_budget = if options.run_budget == RunBudget::default() { varied.run_budget } else { options.run_budget };
+        let run_budget =
+            if options.run_budget == RunBudget::default() { varied.run_budget } else { options.run_budget };
         return Ok(Plan { command: Some(options.command(seed)), clock_start, run_budget, ..varied });
     }
     let scenario = options.scenario.as_deref().map(Scenario::named).transpose()?;

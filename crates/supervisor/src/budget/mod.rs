@@ -45,6 +45,8 @@ pub enum Pressure {
     Normal,
     /// Three quarters are used, so no wait should go beyond its deadline.
     High,
+    /// The real time is up, so the workload should end.
+    OutOfTime,
     /// A node is over its limit. Clients and faults must stop, which shows whether they were the cause.
     Exceeded,
     /// The nodes are paused for good, and the run must end now. A node gets here with one and a half times its bytes.

@@ -71,7 +71,8 @@ impl Supervisor {
             return Ok(());
         }
         self.watchdog.since_check = Duration::ZERO;
-        let ending = if self.has_allocated_too_much(id) { Some(Ending::OverBudget) } else { self.diagnose(id, progress) };
+        let ending =
+            if self.has_allocated_too_much(id) { Some(Ending::OverBudget) } else { self.diagnose(id, progress) };
         let Some(ending) = ending else { return Ok(()) };
         self.end(ending);
         // The thread still runs, but the end of a run needs all threads to be stopped.

@@ -20,13 +20,8 @@ pub(crate) use finding::{add_overrun, describe_overrun};
 use real_time::RealTimeMeter;
 
 /// For a run of up to a minute in virtual time.
-const DEFAULT: Budget = Budget {
-    steps: 10_000_000,
-    loop_steps: 150_000,
-    log_bytes: 128 << 20,
-    disk_bytes: 1 << 30,
-    memory_bytes: 2 << 30,
-};
+const DEFAULT: Budget =
+    Budget { steps: 10_000_000, loop_steps: 150_000, log_bytes: 128 << 20, disk_bytes: 1 << 30, memory_bytes: 2 << 30 };
 const MINUTE_MS: u64 = 60_000;
 /// Servers handle many more requests in real time, and their files are not in memory.
 const REAL_TIME_FILE_FACTOR: u64 = 4;
@@ -121,6 +116,11 @@ impl BudgetWatch {
             () = self.reaches(Pressure::Spent) => Ok(()),
             result = in_order => result,
         }
+    }
+
+    /// Returns when the search has no time left for the workload.
+    pub(super) async fn out_of_time(&self) {
+        self.reaches(Pressure::OutOfTime).await;
     }
 
     /// Only in real time. The supervisor has its own report.

@@ -92,7 +92,9 @@ impl Run<'_> {
         let deadline = Instant::now() + MAX_TIME;
         while u64::from(aging.keys.writes) < max_writes {
             let writes = aging.keys.writes;
-            if writes.is_multiple_of(WRITES_PER_BUDGET_CHECK) && (steps()? > last_step || self.stop.is_requested() || Instant::now() > deadline) {
+            if writes.is_multiple_of(WRITES_PER_BUDGET_CHECK)
+                && (steps()? > last_step || self.stop.is_requested() || Instant::now() > deadline)
+            {
                 break;
             }
             let (key, value) = calls.next_write(writes);

@@ -219,9 +219,11 @@ impl Supervisor {
         match cut_at {
             None if pressure < Pressure::Spent && deadline.is_some_and(|deadline| Instant::now() >= deadline) => {
                 self.spending.cut_at = Some(steps);
-                self.raise_pressure(Pressure::High);
+                self.raise_pressure(Pressure::OutOfTime);
             }
-            Some(cut_at) if steps >= cut_at + STEPS_AFTER_DEADLINE => self.raise_pressure(Pressure::Spent),
+            Some(cut_at) if steps >= cut_at + STEPS_AFTER_DEADLINE && !self.options.may_wind_down => {
+                self.raise_pressure(Pressure::Spent)
+            }
             None | Some(_) => {}
         }
     }
