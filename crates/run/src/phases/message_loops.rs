@@ -30,10 +30,10 @@ const EXCESS_PER_SUCCESS: u64 = 5;
 const MIN_BUSY_INTERVALS: u32 = 8;
 /// Each message with new bytes makes up for this many repeated ones, such as its header and its acknowledgement.
 const REPETITIONS_PER_NEW_MESSAGE: u64 = 9;
-/// Heartbeats may become this many times as frequent during an outage.
-const HEARTBEAT_FACTOR: u64 = 2;
+/// During an outage, heartbeats may be this frequent, compared to all messages of the working cluster.
+const HEARTBEAT_PERCENT: u64 = 150;
 /// Beyond all that, this many repeated messages prove a loop.
-const MAX_REPETITIONS: u64 = 1500;
+const MAX_REPETITIONS: u64 = 1000;
 
 /// The number of messages between some nodes. Only virtual time can count them.
 pub(super) struct MessageCounter {
@@ -62,29 +62,37 @@ impl MessageCounter {
 }
 
 /// The repeated messages that neither heartbeats nor new messages explain.
-#[derive(Default)]
 struct Repetitions {
+    /// The heartbeats of a majority in one interval, if the cluster had fewer messages while it worked.
+    min_heartbeats: u64,
     /// Since the last success of a request.
     excess: u64,
-    /// Sorted: how many there were in each interval with a success.
+    /// Sorted: the number of all messages in each interval with a success.
     normal_counts: Vec<u64>,
 }
 
 impl Repetitions {
     fn add_interval(&mut self, before: MessageCounts, after: MessageCounts, has_success: bool) {
-        let repeated = after.repeated - before.repeated;
         if has_success {
-            let position = self.normal_counts.partition_point(|count| *count < repeated);
-            self.normal_counts.insert(position, repeated);
+            let all = after.all - before.all;
+            let position = self.normal_counts.partition_point(|count| *count < all);
+            self.normal_counts.insert(position, all);
             self.excess = 0;
         } else if let Some(median) = self.normal_counts.get(self.normal_counts.len() / 2) {
-            let explained = median * HEARTBEAT_FACTOR + (after.new - before.new) * REPETITIONS_PER_NEW_MESSAGE;
-            self.excess = (self.excess + repeated).saturating_sub(explained);
+            let heartbeats = self.min_heartbeats.max(median * HEARTBEAT_PERCENT / 100);
+            let explained = heartbeats + (after.new - before.new) * REPETITIONS_PER_NEW_MESSAGE;
+            self.excess = (self.excess + after.repeated - before.repeated).saturating_sub(explained);
         }
     }
 }
 
 impl Run<'_> {
+    /// Whether the nodes have done nothing but repeat messages since `repeated_messages` had this value.
+    pub(super) fn has_endless_messages(&self, earlier_count: u64) -> bool {
+        let limit = self.plan.run_budget.scale(MAX_REPETITIONS).max(MAX_REPETITIONS);
+        self.repeated_messages.get() > earlier_count + limit
+    }
+
     pub(super) async fn find_message_loops_during<T>(&self, faults: impl Future<Output = Result<T>>) -> Result<T> {
         let plan = self.plan;
         // In other runs, the nodes may be the tiers of an application, with any number of messages for each request.
@@ -104,8 +112,8 @@ impl Run<'_> {
         let operations = || self.workload.counts.read().iter().sum::<u64>();
         let mut excess: u64 = 0;
         let mut busy_intervals = 0;
-        let mut repetitions = Repetitions::default();
-        let max_repetitions = self.plan.run_budget.scale(MAX_REPETITIONS).max(MAX_REPETITIONS);
+        let min_heartbeats = followers.div_ceil(2) * MESSAGES_PER_FOLLOWER;
+        let mut repetitions = Repetitions { min_heartbeats, excess: 0, normal_counts: Vec::new() };
         loop {
             let before = counter.totals()?;
             let [successes_before, ..] = self.workload.counts.read();
@@ -120,7 +128,7 @@ impl Run<'_> {
 
             let [successes, ..] = self.workload.counts.read();
             repetitions.add_interval(before, after, successes > successes_before);
-            self.has_endless_messages.set(repetitions.excess > max_repetitions);
+            self.repeated_messages.set(repetitions.excess);
             if excess > MAX_EXCESS + successes * EXCESS_PER_SUCCESS {
                 counter.network.use_slowest_network()?;
                 if busy_intervals >= MIN_BUSY_INTERVALS {

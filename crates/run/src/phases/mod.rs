@@ -97,8 +97,8 @@ struct Run<'a> {
     round_log: RefCell<RoundLog>,
     /// How often the nodes were found to exchange messages without end.
     message_loops: Cell<u64>,
-    /// Whether they only repeat the same ones, and serve no request.
-    has_endless_messages: Cell<bool>,
+    /// The messages that they have repeated for no apparent reason since a request last succeeded.
+    repeated_messages: Cell<u64>,
     progress: &'a Progress,
 }
 

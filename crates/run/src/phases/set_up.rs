@@ -80,7 +80,7 @@ impl<'a> Run<'a> {
             stop,
             violated,
             round_log: Default::default(),
-            has_endless_messages: false.into(),
+            repeated_messages: Default::default(),
             message_loops: Default::default(),
             is_stalled: false.into(),
             hung_shutdowns: Default::default(),

@@ -40,6 +40,7 @@ pub(super) struct Wait {
     pub(super) messages: Option<u64>,
     /// The number of message loops before this wait.
     earlier_loops: u64,
+    earlier_repetitions: u64,
     pub(super) has_loop: bool,
     pub(super) errors: u64,
     pub(super) last_error: String,
@@ -242,6 +243,7 @@ impl Player<'_> {
             long_request_nodes: BTreeSet::new(),
             counter,
             earlier_loops: self.run.message_loops.get(),
+            earlier_repetitions: self.run.repeated_messages.get(),
             has_loop: false,
             errors: 0,
             last_error: String::new(),
@@ -272,11 +274,12 @@ impl Player<'_> {
                 return Ok(false);
             }
             wait.messages = wait.counter.as_ref().map(MessageCounter::read).transpose()?;
-            if !wait.has_loop && self.run.message_loops.get() > wait.earlier_loops {
+            let is_livelocked = self.is_livelocked(wait);
+            if !wait.has_loop && (is_livelocked || self.run.message_loops.get() > wait.earlier_loops) {
                 wait.has_loop = true;
                 self.log("the connected nodes exchange messages without end".into());
             }
-            if self.is_livelocked(wait) {
+            if is_livelocked {
                 return Ok(false);
             }
             if passed_at.elapsed() >= failover / 2 {
@@ -290,7 +293,8 @@ impl Player<'_> {
 
     /// Whether the verdict is certain. Each further second of such a wait would cost about as much processor time.
     fn is_livelocked(&self, wait: &Wait) -> bool {
-        wait.has_loop && wait.errors > 0 && self.run.has_endless_messages.get() && self.must_serve()
+        let is_overdue = wait.errors > 0 && wait.started.elapsed() >= self.failovers.assumed;
+        is_overdue && self.run.has_endless_messages(wait.earlier_repetitions) && self.must_serve()
     }
 
     fn repeat_request(&self, wait: &mut Wait, limit: Duration) {
