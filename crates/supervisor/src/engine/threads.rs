@@ -74,6 +74,8 @@ pub(super) struct Thread {
     pub(super) busy_calls: u32,
     /// Whether it has got something done in its current turn.
     pub(super) is_useful: bool,
+    /// The calls in that turn that are no steps, such as `open`. They only count if it was already busy.
+    pub(super) lookups: u32,
     /// Its calls of `sched_yield` in a row.
     pub(super) yields: u32,
     pub(super) spin: SpinState,
@@ -130,6 +132,7 @@ impl Thread {
             nice: 0,
             busy_calls: 0,
             is_useful: false,
+            lookups: 0,
             affinity: None,
             yields: 0,
             spin: SpinState::default(),

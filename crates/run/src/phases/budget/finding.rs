@@ -7,6 +7,7 @@ use std::path::Path;
 use rashomon_binary::log_line_kind;
 use rashomon_command::masked;
 use rashomon_core::count;
+use rashomon_crash::Severity;
 use rashomon_history::shortened;
 use rashomon_plan::{CheckResult, Observations, Plan};
 use rashomon_supervisor::{Overrun, Resource};
@@ -101,7 +102,8 @@ fn most_frequent_line(log: &str) -> Option<String> {
     }
     // Of the lines of one lap, the choice must not depend on where the loop was stopped.
     let max_count = kinds.values().map(|(count, _)| *count).max().filter(|count| *count > 1)?;
-    let (_, line) = kinds.into_values().find(|(count, _)| *count > 1 && count + 1 >= max_count)?;
+    let lap = kinds.into_values().filter(|(count, _)| *count > 1 && count + 1 >= max_count);
+    let (_, line) = lap.max_by_key(|(_, line)| Severity::of(line))?;
     Some(shortened(printable(&masked(line)).to_string(), MAX_LINE_CHARS))
 }
 

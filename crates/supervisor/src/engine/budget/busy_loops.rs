@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 use rashomon_core::Time;
 
 use crate::engine::Supervisor;
-use crate::engine::calls::{Call, FileId, nr};
+use crate::engine::calls::{Call, FileId, is_recorded, nr};
 use crate::engine::clock::after;
 use crate::engine::scheduler::CALLS_PER_TURN;
 use crate::{HostId, Pressure, Resource};
@@ -64,8 +64,9 @@ impl BusyLoop {
 impl Supervisor {
     /// Notes whether a new call is useful. That takes system calls, so it only looks at threads that are already busy.
     pub(in crate::engine) fn look_for_progress(&mut self, call: &Call) {
-        let is_in_doubt = self.threads.get(&call.thread).is_some_and(|thread| thread.is_busy() && !thread.is_useful);
-        if is_in_doubt && self.moves_data(call) {
+        let Some(thread) = self.threads.get_mut(&call.thread).filter(|thread| thread.is_busy()) else { return };
+        thread.lookups = thread.lookups.saturating_add(u32::from(!is_recorded(call.number)));
+        if !thread.is_useful && self.moves_data(call) {
             self.note_progress(call.thread);
         }
     }
@@ -116,6 +117,8 @@ impl Supervisor {
         let host = thread.host;
         // Nobody has looked at the calls of a first turn.
         let is_first = calls == CALLS_PER_TURN && thread.busy_calls == CALLS_PER_TURN;
+        // They are most of the cost of a loop that keeps opening a file.
+        let calls = calls.max(std::mem::take(&mut thread.lookups).saturating_add(CALLS_PER_TURN));
         // A server may retry for as long as a fault lasts. Before the workload, one that listens may be polling by design.
         let may_loop = self.spending.has_faults.unwrap_or_else(|| !self.network.listening(host).is_empty());
         let busy_loop = &mut self.host_mut(host).spending.busy_loop;
