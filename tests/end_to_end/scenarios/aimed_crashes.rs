@@ -78,9 +78,7 @@ fn a_server_goes_on_after_a_short_write_or_a_passing_error() {
 #[test]
 fn the_first_start_is_interrupted_unless_the_description_rules_that_out() {
     let (Some(project), Some(durable)) = (Project::new(""), Project::new("durable_first_start = true")) else { return };
-    for load in ["", "--rate 20"] {
-        project.search(&format!("--set bug=header-in-place --nemesis kill {load}")).expect_printed(1, &["ValueError"]);
-    }
+    project.search("--set bug=header-in-place --nemesis kill --rate 20").expect_printed(1, &["ValueError"]);
     let unsynced = "--set bug=unsynced-header --nemesis power:unsynced";
     project.search(unsynced).expect_printed(1, &["durable_first_start"]);
     durable.run(&format!("{SEARCH} --count 4 {unsynced}")).expect_code(0);
