@@ -224,7 +224,9 @@ fn goals_add_up_over_a_search() {
 
 #[test]
 fn a_node_without_data_has_lost_power_too() {
-    let file = verdict(&record("0-9 n1 add ok; 2-3 n1 fault power; 5-6 n2 idle-fault power; 0-9 n3 read ok"));
+    let mut run = record("0-9 n1 add ok; 2-3 n1 fault power; 5-6 n2 idle-fault power; 0-9 n3 read ok");
+    run.plan.nemesis.dedup();
+    let file = verdict(&run);
     assert!(file.not_tested.contains(&"n3 was never without power".to_owned()), "{:?}", file.not_tested);
 }
 
