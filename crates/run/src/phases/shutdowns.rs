@@ -16,6 +16,10 @@ use super::retries::Retries;
 use crate::clients::RunClient;
 use crate::environment::{OverdueShutdown, STOP_DEADLINE};
 
+/// A node that only fails after this time has waited for its backend.
+const MIN_BLOCKED_TIME: Duration = Duration::from_secs(1);
+/// So many test commands in a row don't fail by chance.
+const MIN_FAILED_COMMANDS: u64 = 3;
 const REAL_TIME_DOUBT: &str =
     "It may hang, or only be slow. In virtual time (--simulate), Rashomon can wait long enough to tell.";
 const NO_REQUESTS_DOUBT: &str = "It may hang or ignore the signal, and no request to it can tell which. If it ignores SIGTERM by \
@@ -26,7 +30,7 @@ const NO_REQUESTS_DOUBT: &str = "It may hang or ignore the signal, and no reques
 enum Activity {
     Serving,
     Silent,
-    /// It passes its health probe, but has no clients.
+    /// It passes its health probe, and no request shows more.
     Unknown,
 }
 
@@ -62,6 +66,7 @@ impl<'a> Shutdowns<'a> {
         let run = self.run;
         let now = || run.workload.recorder().now();
         let from = Time(now().0.saturating_sub(STOP_DEADLINE.as_nanos() as u64));
+        let counts = run.workload.counts.read();
         if is_in_virtual_time() {
             // Some servers wait by design until all clients have disconnected.
             run.cluster.reset_connections(node)?;
@@ -69,14 +74,14 @@ impl<'a> Shutdowns<'a> {
             if !matches!(end, Some(WaitEnd::Never(_))) {
                 return Ok(());
             }
-        } else if self.activity(node).await? == Activity::Serving {
+        } else if self.activity(node, counts).await? == Activity::Serving {
             return Ok(());
         } else {
             let mut retries = Retries::within(run.plan.system.info().ready_deadline);
             while !run.is_broken() && retries.wait().await {}
         }
         self.examined.borrow_mut().insert(node);
-        let doubt = match self.activity(node).await? {
+        let doubt = match self.activity(node, counts).await? {
             _ if run.is_broken() => return Ok(()),
             Activity::Serving => return Ok(()),
             Activity::Unknown => Some(NO_REQUESTS_DOUBT.into()),
@@ -86,20 +91,56 @@ impl<'a> Shutdowns<'a> {
         Ok(())
     }
 
-    async fn activity(&self, node: NodeId) -> Result<Activity> {
-        let Run { plan, nodes, watch, .. } = self.run;
+    /// `earlier_counts` are those of the operations when the node became overdue.
+    async fn activity(&self, node: NodeId, earlier_counts: [u64; 3]) -> Result<Activity> {
+        let Run { plan, watch, .. } = self.run;
         watch.poll_now(&[node]).await;
         let is_healthy = watch.latest()[node.index()].is_some();
-        if plan.runs_test_commands() || !plan.layout().client_nodes.contains(&node) {
-            return Ok(if is_healthy { Activity::Unknown } else { Activity::Silent });
+        if plan.runs_test_commands() {
+            return Ok(if is_healthy { self.activity_of_commands(earlier_counts) } else { Activity::Silent });
         }
-        let timeout = Duration::from_millis(plan.operation_deadline_ms).max(STOP_DEADLINE);
-        let (outcome, responder) = RunClient::reader(plan, node, nodes)?.call(&plan.probe(), timeout).await;
+        let client_nodes = plan.layout().client_nodes;
+        if !client_nodes.contains(&node) {
+            let may_serve = is_healthy && !self.are_all_blocked(&client_nodes).await?;
+            return Ok(if may_serve { Activity::Unknown } else { Activity::Silent });
+        }
+        let (outcome, responder) = self.read_at(node).await?;
         let is_serving = match &outcome {
             Outcome::Ok(_) => responder == node.to_string(),
             // A follower may reject all requests.
             _ => is_healthy && !outcome.was_not_sent() && outcome.error_code() != Some(ErrorCode::Timeout),
         };
         Ok(if is_serving { Activity::Serving } else { Activity::Silent })
+    }
+
+    /// In a cluster, a command may succeed without this node.
+    fn activity_of_commands(&self, [earlier_ok, _, earlier_info]: [u64; 3]) -> Activity {
+        let [ok, _, info] = self.run.workload.counts.read();
+        if ok == earlier_ok && info - earlier_info >= MIN_FAILED_COMMANDS {
+            Activity::Silent
+        } else if ok > earlier_ok && self.run.plan.nodes == 1 {
+            Activity::Serving
+        } else {
+            Activity::Unknown
+        }
+    }
+
+    /// A backend that hangs shows in the nodes in front of it.
+    async fn are_all_blocked(&self, client_nodes: &[NodeId]) -> Result<bool> {
+        for node in client_nodes {
+            let sent_at = Instant::now();
+            let (outcome, _) = self.read_at(*node).await?;
+            if outcome.returned().is_some() || sent_at.elapsed() < MIN_BLOCKED_TIME {
+                return Ok(false);
+            }
+        }
+        Ok(!client_nodes.is_empty())
+    }
+
+    /// Also returns the node that has responded.
+    async fn read_at(&self, node: NodeId) -> Result<(Outcome, String)> {
+        let Run { plan, nodes, .. } = self.run;
+        let timeout = Duration::from_millis(plan.operation_deadline_ms).max(STOP_DEADLINE);
+        Ok(RunClient::reader(plan, node, nodes)?.call(&plan.probe(), timeout).await)
     }
 }
