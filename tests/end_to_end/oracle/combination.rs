@@ -154,9 +154,12 @@ impl Combination {
         let timing = if self.faults == "none" { "" } else { "--fault-duration 500ms --fault-gap 700ms" };
         // Each test command sends several requests.
         let rate = if self.workload == Workload::Commands { 10 } else { 50 };
+        // A node that is stopped together with others may rightly wait for them.
+        let target =
+            if self.defect == Defect::HangsAtStop && self.faults == "stop" { "--fault-target one" } else { "" };
         let Self { number, faults, .. } = self;
         format!(
-            "test ./store.toml --seed {number} --clients 6 --rate {rate} --time-limit 6s --nemesis {faults} {timing} {length} {environment}"
+            "test ./store.toml --seed {number} --clients 6 --rate {rate} --time-limit 6s --nemesis {faults} {target} {timing} {length} {environment}"
         )
     }
 
