@@ -51,6 +51,7 @@ fn facts(finding: &CampaignFinding, argument: &str) -> Vec<(&'static str, String
     }
     facts.push(("found in", format!("{} of {}{}", finding.frequency(), finding.system, status(finding))));
     facts.push(("signature", finding.signature.to_string()));
+    facts.extend(finding.cause.as_ref().map(|cause| ("comes from", cause.to_string())));
     facts.extend(finding.list_symptoms().map(|symptoms| ("also seen", symptoms)));
     if finding.has_known_signature && finding.fails() {
         let reason = match finding.test {

@@ -65,18 +65,18 @@ pub(crate) fn run(mut args: KeepArgs) -> Result<ExitCode, Failure> {
     let original = &unshrunk.as_ref().unwrap_or(&file).plan;
     let (backend, _) = prepared_backend(original).map_err(Failure::Internal)?;
     let has_failed = args.variation.in_new_folder("variations", |options| {
-        let signature = options.target(&saved)?;
-        let failure =
-            saved.failures.iter().find(|failure| failure.signature == signature).context("finding the failure")?;
-        let path = args.file.clone().unwrap_or_else(|| default_path(&file.plan, &signature));
+        let identity = &options.target(&saved)?;
+        let failure = saved.failures.iter().find(|it| it.identity() == identity).context("finding the failure")?;
+        let signature = &failure.signature;
+        let path = args.file.clone().unwrap_or_else(|| default_path(&file.plan, signature));
         let folder = path.parent().unwrap_or(Path::new(""));
         fs::create_dir_all(folder).with_context(|| format!("making the folder {}", folder.display()))?;
 
         let start = Instant::now();
         let budget = options.budget(backend.capabilities());
-        let shrunk = shrunk_plans(&args, &*backend, &file, &signature, budget / SHRINK_PART);
+        let shrunk = shrunk_plans(&args, &*backend, &file, identity, budget / SHRINK_PART);
         let options = VariationOptions { budget: Some(budget.saturating_sub(start.elapsed())), ..options };
-        let kept_test = failed_test(&saved, &signature);
+        let kept_test = failed_test(&saved, signature);
         let had_quiet_periods = saved.goals.iter().any(|goal| goal.id == GoalId::Gap(Gap::QuietPeriods));
         let original = &Plan { kept_test: kept_test.clone(), had_quiet_periods, ..original.clone() };
         let shrunk = shrunk.into_iter().map(|plan| Plan { kept_test: kept_test.clone(), had_quiet_periods, ..plan });
@@ -91,7 +91,7 @@ pub(crate) fn run(mut args: KeepArgs) -> Result<ExitCode, Failure> {
         };
         let kept = keeper.keep(&Vec::from_iter(shrunk))?;
         write_new_file(&path, &kept.text)?;
-        print_result(&kept, &signature);
+        print_result(&kept, signature);
         options.folder.remove()?;
         Ok(kept.has_failed)
     })?;
@@ -196,7 +196,7 @@ fn shrunk_before(run: &Path, file: &PlanFile, signature: &Signature) -> Option<P
     let folders = [run, plan_path.parent()?].into_iter().flat_map(|run| RunFolder::all_next_to(run, SHRUNK_SUFFIX));
     folders.filter_map(|folder| PlanFile::read(&folder, &BuiltInSystems).ok()).find(|shrunk| {
         // A plan in real time has several tries instead of a verdict. If it has another failure, its variations show that.
-        let has_signature = |verdict: VerdictFile| verdict.failures.iter().any(|it| it.signature == *signature);
+        let has_signature = |verdict: VerdictFile| verdict.failures.iter().any(|it| it.is_named(signature));
         let has_failure = shrunk.verdict().is_ok_and(|verdict| verdict.is_none_or(has_signature));
         // The user has only agreed to the commands of the first plan.
         let has_same_commands = shrunk.plan.system == file.plan.system

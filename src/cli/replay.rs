@@ -30,7 +30,7 @@ Examples:
 A simulated run is repeated exactly, and the command checks that its history is the same, byte for byte; for real servers in \
 virtual time it compares the hash of the run. A run in real time gets the same requests and the same faults at the same times, but \
 their timing differs. So the failure may come back or not: --tries shows how often. A failure is the same if it has the same \
-signature.";
+cause, or else the same signature.";
 
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -138,13 +138,15 @@ fn try_often(file: &PlanFile, count: u64, args: &ReplayArgs) -> Result<ExitCode,
         return Err(Failure::Input(anyhow!("a simulated run is repeated exactly: leave out --tries")));
     }
     let saved = file.verdict().map_err(Failure::Input)?;
-    let signature = saved.and_then(|saved| Some(saved.failures.first()?.signature.clone()));
+    let main = saved.and_then(|saved| saved.failures.into_iter().next());
+    let (signature, cause) = main.map_or((None, None), |main| (Some(main.signature), main.cause));
     let reference = Reference::beside(file).map_err(Failure::Input)?.unwrap_or_default();
     let (backend, _) = prepared_backend(plan).map_err(Failure::Internal)?;
     let folder = RunFolder::of_tries(&args.output.out, plan).map_err(Failure::Internal)?;
 
     let output = Output::new(&args.output);
-    let search = Tries { plan, folder: &folder, signature, reference, count, deadline: None, keep_all: args.keep_all };
+    let search =
+        Tries { plan, folder: &folder, signature, cause, reference, count, deadline: None, keep_all: args.keep_all };
     let (report, written) = search.run(&*backend, |ended, run| {
         if let Some(run) = run.filter(|_| ended.number == 1) {
             warn_about_version(file, run);

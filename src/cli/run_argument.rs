@@ -55,11 +55,11 @@ impl RunArgument {
         }
     }
 
-    /// `None` for a path.
+    /// The cause of a finding, or else its signature. `None` for a path.
     pub(super) fn signature(&self) -> Option<&Signature> {
         match self {
             Self::Path(_) => None,
-            Self::Finding(saved) => Some(&saved.finding.signature),
+            Self::Finding(saved) => Some(saved.finding.identity()),
         }
     }
 }

@@ -118,7 +118,7 @@ fn print_finding(SavedFinding { mut finding, folder }: SavedFinding, is_json: bo
         return print_json(&finding);
     }
     finding::print(&finding, &folder);
-    if finding.fails() {
+    if finding.fails() || finding.needs_own_block {
         outln!(
             "\nTo set it aside, add the link to its ticket, and copy this to rashomon.toml or to a file for --known:\n"
         );

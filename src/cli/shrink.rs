@@ -28,7 +28,7 @@ Examples:
   rashomon shrink results/latest   makes the last failed run smaller
 
 Operations, clients, faults, nodes and network delays that the violation does not need are removed, and times are shortened. The \
-failure must keep its signature. A smaller run is a different run, so other seeds are tried, too.
+failure must keep its cause, or else its signature. A smaller run is a different run, so other seeds are tried, too.
 
 Runs of real servers in real time are repeated, since a failure may come back only sometimes. A smaller run is accepted if it fails about as often as \
 the original one.";

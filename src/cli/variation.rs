@@ -24,7 +24,7 @@ pub(super) struct VariationArgs {
     /// Id of a finding, or the folder of a run that failed
     #[arg(value_name = "ID|RUN")]
     run: PathBuf,
-    /// Use the failure of the run whose signature contains this text [default: its main failure]
+    /// Use the failure of the run whose signature or cause contains this text [default: its main failure]
     #[arg(long, value_name = "TEXT")]
     signature: Option<String>,
     /// Time limit [default: 10m; 60s in the in-process simulation]

@@ -82,6 +82,8 @@ fn a_crash_hides_neither_lost_data_nor_a_later_crash() {
         signatures,
         ["set: lost elements", "crash: AssertionError: slot _ is taken at crash", "crash: exit status 1"]
     );
+    let cause = verdict["failures"][1]["cause"].as_str().unwrap();
+    assert!(cause.starts_with("crash: AssertionError: taken at crash (`assert False"), "{cause}");
 }
 
 #[test]

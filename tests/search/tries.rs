@@ -32,6 +32,7 @@ fn tries_of_a_valid_run_pass_although_one_kind_of_fault_has_no_effect() {
         plan: &plan,
         folder: &folder,
         signature: None,
+        cause: None,
         reference: Reference::default(),
         // A search is unknown after four such runs.
         count: 4,

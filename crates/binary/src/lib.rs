@@ -33,7 +33,7 @@ pub use go_table::is_go_program;
 pub use index_set::IndexSet;
 pub use infrastructure::{is_c_runtime_file, is_infrastructure_file, is_language_runtime, is_python};
 pub use redirect::redirect_to_file;
-pub use source_names::{SourceFrame, go_lock_waits, has_symbol_table, source_frames};
+pub use source_names::{SourceFrame, constants_range, go_lock_waits, has_symbol_table, source_frames};
 pub use unreached::UnreachedPart;
 pub use unwind::{Caller, FrameRegisters, UnwindTable};
 

@@ -187,8 +187,8 @@ impl Combination {
 
     /// The id of a failure in its runs.
     #[must_use]
-    pub fn finding_id(&self, signature: &Signature) -> FindingId {
-        FindingId::new(&self.plain_system_name, signature)
+    pub fn finding_id(&self, identity: &Signature) -> FindingId {
+        FindingId::new(&self.plain_system_name, identity)
     }
 
     /// What is tested, for people: like the name, but with the name of the system instead of its file, and with the default workload.

@@ -102,7 +102,7 @@ impl CombinationSummary {
         let outcome = outcome(combination, &search, records.of(combination).any(is_expected));
         let failure = first_failure(combination, records, known, outcome);
         let unexpected = search.findings.iter().filter(|finding| finding.known.is_none());
-        let occurrences = unexpected.filter_map(|finding| history.first_seen(&combination.id, &finding.signature));
+        let occurrences = unexpected.filter_map(|finding| history.first_seen(&combination.id, finding));
         let mut summary = Self {
             combination: combination.clone(),
             loaded_version: records.loaded(combination).label(&combination.version),
@@ -340,7 +340,7 @@ fn explain_earlier(failure: &PastFailure, combination: &Combination) -> String {
     let seed = failure.seeds.last().map_or(String::new(), |seed| format!(" with seed {seed}"));
     format!(
         "an earlier run{seed} found a violation in the same version (finding {}, {}): {}. If that was a false alarm, remove it from the history file of the campaign",
-        combination.finding_id(&failure.signature),
+        combination.finding_id(failure.identity()),
         failure.last_seen.started_at,
         failure.summary
     )

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rashomon_run::LoadedFiles;
-use rashomon_search::{FaultSets, KnownFindings};
+use rashomon_search::{FaultSets, Finding, KnownFindings};
 use rashomon_verdict::{Failure, Signature};
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ pub struct FailureHistory {
     pub campaigns: Vec<PastCampaign>,
 }
 
-/// Failures with one signature in one combination.
+/// Failures with one cause, or else one signature, in one combination.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct PastFailure {
     /// The id of the combination.
@@ -35,6 +35,9 @@ pub struct PastFailure {
     /// What failed. Older files only have the kind of violation.
     #[serde(alias = "kind")]
     pub signature: Signature,
+    /// See [`Failure::cause`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Signature>,
     /// The most recent violation in one sentence.
     pub summary: String,
     /// The first campaign with this violation.
@@ -116,13 +119,18 @@ impl FailureHistory {
     ) {
         let mut fault_sets = FaultSets::before(&failure, run);
         let occurrence = Occurrence { started_at: started_at.into(), version: loaded.label(&run.version) };
-        let position = self.failures.iter().position(|past| past.is(&combination.id, &failure.signature));
-        let position = position.unwrap_or(self.failures.len());
+        let position = self.failures.iter().position(|past| past.is(&combination.id, failure.identity()));
+        // Earlier versions knew no causes. The first cause with the signature of such an entry inherits it.
+        let is_earlier = |past: &PastFailure| {
+            past.is(&combination.id, &failure.signature) && past.last_seen.started_at != started_at
+        };
+        let position = position.or_else(|| self.failures.iter().position(is_earlier)).unwrap_or(self.failures.len());
         if position == self.failures.len() {
             self.failures.push(PastFailure {
                 combination: combination.id.clone(),
                 name: combination.name.clone(),
                 signature: failure.signature,
+                cause: None,
                 summary: String::new(),
                 first_seen: occurrence.clone(),
                 last_seen: occurrence.clone(),
@@ -131,6 +139,7 @@ impl FailureHistory {
             });
         }
         let past = &mut self.failures[position];
+        past.cause = failure.cause;
         past.summary = failure.description;
         past.last_seen = occurrence;
         // Further runs load further files, and the fix may be in one of those.
@@ -170,20 +179,27 @@ impl FailureHistory {
         })
     }
 
-    /// The first campaign that found this signature in the combination with this id.
-    pub(crate) fn first_seen(&self, combination: &str, signature: &Signature) -> Option<&Occurrence> {
-        self.failures.iter().find(|past| past.is(combination, signature)).map(|past| &past.first_seen)
+    /// The first campaign that had this finding in the combination with this id.
+    pub(crate) fn first_seen(&self, combination: &str, finding: &Finding) -> Option<&Occurrence> {
+        self.failures.iter().find(|past| past.is(combination, finding.identity())).map(|past| &past.first_seen)
     }
 }
 
 impl PastFailure {
+    /// See [`Failure::identity`].
+    #[must_use]
+    pub fn identity(&self) -> &Signature {
+        self.cause.as_ref().unwrap_or(&self.signature)
+    }
+
     fn is_known(&self, known: &KnownFindings, FaultSets(sets): &FaultSets) -> bool {
-        let is_known_with = |faults: &BTreeSet<String>| known.link(&self.signature, faults).is_some();
+        let is_known_with =
+            |faults: &BTreeSet<String>| known.link(&self.signature, self.cause.as_ref(), faults).is_some();
         // Older files don't list the faults.
         if sets.is_empty() { is_known_with(&BTreeSet::new()) } else { sets.iter().all(is_known_with) }
     }
 
-    fn is(&self, combination: &str, signature: &Signature) -> bool {
-        self.combination == combination && self.signature == *signature
+    fn is(&self, combination: &str, identity: &Signature) -> bool {
+        self.combination == combination && self.identity() == identity
     }
 }

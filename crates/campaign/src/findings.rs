@@ -7,17 +7,17 @@ use std::path::{Path, PathBuf};
 
 use rashomon_report::Explanation;
 use rashomon_search::shrink::{Causes, Confirmation, Shrunk};
-use rashomon_search::{Finding, FindingId};
+use rashomon_search::{Finding, FindingId, KnownFindings};
 use rashomon_verdict::Signature;
 use rashomon_verdict::describe::{count, counted};
 use serde::{Deserialize, Serialize};
 
-use crate::{CampaignPlan, CombinationSummary, Expectation, FailureHistory, Occurrence, Symptom};
+use crate::{CampaignPlan, CombinationSummary, Expectation, FailureHistory, Occurrence, Outcome, Symptom};
 
 /// The failures of one system that most likely have the same cause.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CampaignFinding {
-    /// It follows from the system and the signature.
+    /// It follows from the system and the cause, or else the signature.
     pub id: FindingId,
     /// The name of the system.
     pub system: String,
@@ -37,6 +37,9 @@ pub struct CampaignFinding {
     /// Whether a `[[known]]` block has its id or its signature, even if that block is for other faults or another test.
     #[serde(default)]
     pub has_known_signature: bool,
+    /// Whether it is only known by a signature that it shares with another cause. The campaign can't pass then.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_own_block: bool,
     /// Whether they expect or allow violations.
     pub is_expected: bool,
     /// The first campaign that found it in the last of these combinations. `None` if that is this campaign.
@@ -61,7 +64,7 @@ pub struct ShrunkRun {
     /// The fault kinds that remain.
     #[serde(default)]
     pub faults: BTreeSet<String>,
-    /// Of all failures that remain.
+    /// Of all failures that remain: the cause, or else the signature.
     pub signatures: Vec<Signature>,
     /// Whether more time may give a smaller run.
     pub is_cut_short: bool,
@@ -78,7 +81,7 @@ impl ShrunkRun {
             folder: finding.smallest.folder.as_ref()?.with_file_name(folder.file_name()?),
             size: shrunk.to.to_string(),
             faults: run.verdict.statistics.faults.keys().cloned().collect(),
-            signatures: run.verdict.failures.iter().map(|failure| failure.signature.clone()).collect(),
+            signatures: run.verdict.failures.iter().map(|failure| failure.identity().clone()).collect(),
             is_cut_short: shrunk.is_cut_short,
             causes,
         })
@@ -115,7 +118,7 @@ impl CampaignFinding {
     pub fn known_block(&self) -> String {
         let symptoms = self.symptoms.iter().map(|symptom| (&symptom.id, &symptom.finding));
         let is_in_shrunk_run = |(_, symptom): &(_, &Finding)| {
-            self.shrunk.as_ref().is_some_and(|shrunk| shrunk.signatures.contains(&symptom.signature))
+            self.shrunk.as_ref().is_some_and(|shrunk| shrunk.signatures.contains(symptom.identity()))
         };
         let (mut certain, uncertain): (Vec<_>, Vec<_>) = symptoms.partition(is_in_shrunk_run);
         certain.insert(0, (&self.id, &self.finding));
@@ -129,33 +132,40 @@ impl CampaignFinding {
         let mut ids_by_faults = BTreeMap::<_, Vec<_>>::new();
         for (id, symptom) in symptoms {
             for faults in self.needed_faults(symptom) {
-                ids_by_faults.entry(faults).or_default().push((*id, &symptom.signature));
+                ids_by_faults.entry(faults).or_default().push((*id, *symptom));
             }
         }
         ids_by_faults.iter().map(|(faults, ids)| self.block(ids, faults, comment)).collect()
     }
 
-    fn block(&self, ids: &[(&FindingId, &Signature)], faults: &BTreeSet<String>, comment: Option<&str>) -> String {
+    fn block(&self, ids: &[(&FindingId, &Finding)], faults: &BTreeSet<String>, comment: Option<&str>) -> String {
         let mut lines = vec!["[[known]]".to_owned()];
         lines.extend(comment.map(|comment| format!("# {comment}")));
-        if let [(id, signature)] = ids {
-            lines.push(format!("id = \"{id}\"  # signature: {signature}"));
+        let name = |finding: &Finding| match &finding.cause {
+            Some(cause) => format!("cause: {cause}"),
+            None => format!("signature: {}", finding.signature),
+        };
+        if let [(id, finding)] = ids {
+            lines.push(format!("id = \"{id}\"  # {}", name(finding)));
         } else {
             lines.push("id = [".into());
-            lines.extend(ids.iter().map(|(id, signature)| format!("  \"{id}\",  # signature: {signature}")));
+            lines.extend(ids.iter().map(|(id, finding)| format!("  \"{id}\",  # {}", name(finding))));
             lines.push("]".into());
+        }
+        if ids.iter().any(|(_, finding)| finding.cause.is_none() && finding.signature.has_optional_cause()) {
+            lines.push("exact = true".into());
         }
         if !faults.is_empty() {
             lines.push(format!("faults = {}", toml::Value::from(Vec::from_iter(faults.iter().cloned()))));
         }
         lines.extend(self.test.as_deref().map(|path| format!("test = {}", toml::Value::from(path))));
-        lines.push("link = \"\"".into());
+        lines.push(format!("link = {}", toml::Value::from(self.known.as_deref().unwrap_or_default())));
         lines.join("\n")
     }
 
     /// Sets of fault kinds, so that each run of a symptom has one of them. A set is only empty if a run failed without faults.
     fn needed_faults<'a>(&'a self, symptom: &'a Finding) -> Vec<&'a BTreeSet<String>> {
-        let shrunk = self.shrunk.as_ref().filter(|shrunk| shrunk.signatures.contains(&symptom.signature));
+        let shrunk = self.shrunk.as_ref().filter(|shrunk| shrunk.signatures.contains(symptom.identity()));
         match shrunk {
             Some(shrunk) if shrunk.faults.is_subset(&symptom.common_faults) => vec![&shrunk.faults],
             _ if !symptom.common_faults.is_empty() => vec![&symptom.common_faults],
@@ -172,6 +182,7 @@ impl CampaignFinding {
         self.finding.merge(other.finding);
         self.combinations.extend(other.combinations);
         self.of_runs += other.of_runs;
+        self.needs_own_block |= other.needs_own_block;
         // It is news if a finding spreads to another combination.
         self.is_new |= other.is_new;
         self.seen_since = self.seen_since.take().and(other.seen_since);
@@ -186,7 +197,37 @@ impl Deref for CampaignFinding {
     }
 }
 
-/// One finding for each signature: first those that fail it, the new and the frequent ones before the others.
+/// Makes the combinations unknown that only pass because one known signature covers several causes. The other cause may be in
+/// another combination.
+pub(crate) fn reject_ambiguous_blocks(combinations: &mut [CombinationSummary], plan: &CampaignPlan) {
+    for index in 0..combinations.len() {
+        let summary = &combinations[index];
+        let mut findings = summary.findings.iter();
+        let signature = findings.find_map(|finding| ambiguous_signature(finding, summary, combinations, plan));
+        if let Some(signature) = signature.filter(|_| summary.outcome == Outcome::Passed) {
+            combinations[index].explanation = KnownFindings::explain_ambiguous(signature);
+            combinations[index].outcome = Outcome::Unknown;
+        }
+    }
+}
+
+/// See [`KnownFindings::ambiguous_signature`]. The finding is one of `summary`.
+fn ambiguous_signature<'a>(
+    finding: &'a Finding,
+    summary: &CombinationSummary,
+    combinations: &[CombinationSummary],
+    plan: &CampaignPlan,
+) -> Option<&'a Signature> {
+    let own = &summary.combination;
+    let has_same_blocks = |other: &&CombinationSummary| {
+        let other = &other.combination;
+        other.plain_system_name == own.plain_system_name && other.regression_test() == own.regression_test()
+    };
+    let others = Vec::from_iter(combinations.iter().filter(has_same_blocks).flat_map(|other| &other.findings));
+    plan.known_in(own).ambiguous_signature(finding, &others).filter(|_| own.expect == Expectation::Valid)
+}
+
+/// One finding for each cause: first those that fail it, the new and the frequent ones before the others.
 pub(crate) fn findings(
     combinations: &[CombinationSummary],
     history: &FailureHistory,
@@ -197,10 +238,10 @@ pub(crate) fn findings(
     for summary in combinations {
         let combination = &summary.combination;
         for finding in &summary.findings {
-            let first_seen = history.first_seen(&combination.id, &finding.signature);
-            let id = combination.finding_id(&finding.signature);
+            let first_seen = history.first_seen(&combination.id, finding);
+            let id = combination.finding_id(finding.identity());
             let found = CampaignFinding {
-                id: id.clone(),
+                id,
                 system: combination.system_name().into(),
                 symptoms: Vec::new(),
                 finding: finding.clone(),
@@ -210,7 +251,12 @@ pub(crate) fn findings(
                 is_expected: combination.expect != Expectation::Valid,
                 is_new: first_seen.is_some_and(|first| first.started_at == started_at),
                 seen_since: first_seen.filter(|first| first.started_at != started_at).cloned(),
-                has_known_signature: plan.known.blocks.iter().any(|known| known.matches(&id, &finding.signature)),
+                has_known_signature: plan
+                    .known
+                    .blocks
+                    .iter()
+                    .any(|known| known.is_about(&combination.plain_system_name, finding)),
+                needs_own_block: ambiguous_signature(finding, summary, combinations, plan).is_some(),
                 shrunk: None,
                 explanation: None,
             };

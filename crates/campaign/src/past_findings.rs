@@ -41,7 +41,7 @@ pub(crate) fn past_findings(
         let in_version = Vec::from_iter(history.in_version(combination, records.loaded(combination), &no_known));
         let mut listed: Vec<&PastFailure> = Vec::new();
         for failure in history.of(&combination.id) {
-            let id = combination.finding_id(&failure.signature);
+            let id = combination.finding_id(failure.identity());
             let is_in_this_version = in_version.contains(&failure);
             let is_outdated = !is_in_this_version && failure.last_seen.started_at.as_str() < oldest_campaign;
             if is_outdated || is_found(combinations, &id) || listed.iter().any(|other| has_same_runs(other, failure)) {
@@ -87,7 +87,7 @@ impl PastFinding {
 
 fn is_found(combinations: &[CombinationSummary], id: &FindingId) -> bool {
     let has_it = |summary: &CombinationSummary| {
-        summary.findings.iter().any(|finding| summary.combination.finding_id(&finding.signature) == *id)
+        summary.findings.iter().any(|finding| summary.combination.finding_id(finding.identity()) == *id)
     };
     combinations.iter().any(has_it)
 }

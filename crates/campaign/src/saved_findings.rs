@@ -75,7 +75,7 @@ impl CampaignFinding {
             let run = folder.join(self.best_run()?);
             // A server may crash before the first operation.
             let history = history_file(&run).and_then(|file| read_history(&file)).unwrap_or_default();
-            Explanation::of(&read_verdict(&run).ok()?, &history, &self.signature)
+            Explanation::of(&read_verdict(&run).ok()?, &history, self.identity())
         };
         let without_files = || Explanation { headline: self.description.clone(), ..Explanation::default() };
         self.explanation.clone().or_else(from_files).unwrap_or_else(without_files)

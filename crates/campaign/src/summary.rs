@@ -9,7 +9,7 @@ use rashomon_verdict::Verdict;
 use rashomon_verdict::describe::duration;
 use serde::{Deserialize, Serialize};
 
-use crate::findings::findings;
+use crate::findings::{findings, reject_ambiguous_blocks};
 use crate::past_findings::past_findings;
 use crate::symptoms::join_by_run;
 use crate::{CampaignFinding, CampaignPlan, CombinationSummary, FailureHistory, PastFinding, Records, Shard};
@@ -144,18 +144,24 @@ pub(crate) struct Ending {
 
 impl Summary {
     /// The version of the format. It increases if a field is removed or changes its meaning. New fields don't change it.
-    pub const SCHEMA_VERSION: u32 = 3;
+    pub const SCHEMA_VERSION: u32 = 4;
 
     /// Sums up the finished runs. `history` contains the failures of this campaign, too. `stopped` is the reason if runs are missing.
     #[must_use]
     pub fn new(plan: &CampaignPlan, records: &Records, history: &FailureHistory, stopped: Option<Stopped>) -> Self {
         let summary = |combination| CombinationSummary::new(plan, combination, records, history, stopped);
-        let combinations: Vec<CombinationSummary> = plan.combinations.iter().map(summary).collect();
+        let mut combinations: Vec<CombinationSummary> = plan.combinations.iter().map(summary).collect();
+        reject_ambiguous_blocks(&mut combinations, plan);
         let count = |outcome| combinations.iter().filter(|combination| combination.outcome == outcome).count();
         // A shard has nothing to run if there are more shards than runs.
         let outcome = combinations.iter().map(|combination| combination.outcome).max().unwrap_or(Outcome::Passed);
         let mut findings = findings(&combinations, history, plan);
-        let is_found = |known: &KnownFinding| findings.iter().any(|it| known.matches(&it.id, &it.signature));
+        let is_found = |known: &KnownFinding| {
+            let has_it = |summary: &CombinationSummary| {
+                summary.findings.iter().any(|it| known.is_about(&summary.combination.plain_system_name, it))
+            };
+            combinations.iter().any(has_it)
+        };
         let known_not_found =
             plan.known.blocks.iter().filter(|known| !is_found(known)).map(KnownFinding::name).collect();
         join_by_run(&mut findings);

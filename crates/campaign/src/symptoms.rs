@@ -4,7 +4,7 @@
 //! only findings with the same status are joined. So a known finding never hides a new one.
 
 use rashomon_search::{Finding, FindingId};
-use rashomon_verdict::Signature;
+use rashomon_verdict::{Failure, Signature};
 use serde::{Deserialize, Serialize};
 
 use crate::CampaignFinding;
@@ -23,8 +23,8 @@ pub struct Symptom {
 pub(crate) fn join_by_run(findings: &mut Vec<CampaignFinding>) {
     join(findings, |main, other| {
         // The smallest run is one in which it comes first, if there is such a run.
-        let signatures = other.smallest.failures.iter().map(|failure| &failure.signature);
-        let mut earlier = signatures.take_while(|signature| **signature != other.signature);
+        let signatures = other.smallest.failures.iter().map(Failure::identity);
+        let mut earlier = signatures.take_while(|signature| *signature != other.identity());
         // A crash names its own place in the code, so only an experiment can show that it belongs to another bug.
         !other.signature.is_crash() && earlier.any(|signature| main.signatures().any(|own| own == signature))
     });
@@ -36,7 +36,7 @@ pub(crate) fn join_by_cause(findings: &mut Vec<CampaignFinding>) {
         let Some(shrunk) = &main.shrunk else { return false };
         // Even a minimal run may hit two bugs, for example on two nodes.
         let are_crashes = other.signature.is_crash() && main.signatures().any(Signature::is_crash);
-        let is_in_shrunk_run = !shrunk.is_cut_short && shrunk.signatures.contains(&other.signature) && !are_crashes;
+        let is_in_shrunk_run = !shrunk.is_cut_short && shrunk.signatures.contains(other.identity()) && !are_crashes;
         is_in_shrunk_run || other.shrunk.as_ref().is_some_and(|other| shrunk.causes.is_same(&other.causes))
     });
 }
@@ -62,13 +62,13 @@ impl CampaignFinding {
     /// `set: lost elements (3f9a1c); crash: SIGSEGV (77e0b2)`. `None` without further symptoms.
     #[must_use]
     pub fn list_symptoms(&self) -> Option<String> {
-        let describe = |symptom: &Symptom| format!("{} ({})", symptom.finding.signature, symptom.id);
+        let describe = |symptom: &Symptom| format!("{} ({})", symptom.finding.identity(), symptom.id);
         (!self.symptoms.is_empty()).then(|| Vec::from_iter(self.symptoms.iter().map(describe)).join("; "))
     }
 
-    /// Its own, and those of its symptoms.
+    /// Its own identity, and those of its symptoms.
     fn signatures(&self) -> impl Iterator<Item = &Signature> {
-        [&self.signature].into_iter().chain(self.symptoms.iter().map(|symptom| &symptom.finding.signature))
+        [self.identity()].into_iter().chain(self.symptoms.iter().map(|symptom| symptom.finding.identity()))
     }
 
     /// A new failure must also not disappear in a finding that CI has been reporting for weeks.
@@ -80,9 +80,10 @@ impl CampaignFinding {
     }
 
     fn add_symptoms(&mut self, other: Self) {
+        self.needs_own_block |= other.needs_own_block;
         self.symptoms.push(Symptom { id: other.id, finding: other.finding });
         self.symptoms.extend(other.symptoms);
-        self.symptoms.sort_by(|one, other| one.finding.signature.cmp(&other.finding.signature));
+        self.symptoms.sort_by(|one, other| one.finding.identity().cmp(other.finding.identity()));
         for combination in other.combinations {
             if !self.combinations.contains(&combination) {
                 self.combinations.push(combination);

@@ -558,3 +558,62 @@ fn a_continued_search_does_not_return_to_skipped_seeds() {
         assert_eq!(Vec::from_iter(combination.remaining_seeds([u64::MAX, 1].into())), expected);
     }
 }
+
+#[test]
+fn a_summary_of_version_3_opens_whole() {
+    let saved: serde_json::Value = serde_json::from_str(include_str!("../tests/summary-3.json")).unwrap();
+    let summary: Summary = serde_json::from_value(saved.clone()).unwrap();
+    assert_eq!(serde_json::to_value(&summary).unwrap(), saved);
+}
+
+/// One run for each signature with its cause. An empty cause is not known.
+fn with_causes(plan: &CampaignPlan, runs: [(&str, &str); 3]) -> Records {
+    let mut records = Records::default();
+    for (seed, (signature, cause)) in (7..).zip(runs) {
+        let cause = (!cause.is_empty()).then(|| Signature::new(cause));
+        let mut run = record(plan, seed, RunStatus::Invalid, "");
+        run.record.failures = vec![Failure { cause, ..Failure::new(Signature::new(signature), String::new()) }];
+        records.add(run);
+    }
+    records
+}
+
+#[test]
+fn the_block_of_a_finding_covers_all_symptoms_of_its_cause_and_no_other_cause() {
+    const LOST: &str = "set: lost elements";
+    const STALE: &str = "linearizability: stale read";
+    let summary =
+        |plan: &CampaignPlan, runs| Summary::new(plan, &with_causes(plan, runs), &FailureHistory::default(), None);
+    let mut plan = plan(Expectation::Valid);
+    assert_eq!(summary(&plan, [(LOST, "loss: a"), (STALE, "loss: a"), (LOST, "loss: a")]).findings.len(), 1);
+    for cause in ["loss: a", ""] {
+        let records = with_causes(&plan, [(LOST, cause); 3]);
+        accept_offered_blocks(&mut plan, &records);
+        assert_eq!(summary(&plan, [(LOST, cause); 3]).outcome, Outcome::Passed);
+        assert_eq!(summary(&plan, [(STALE, cause); 3]).outcome == Outcome::Passed, !cause.is_empty());
+        assert_eq!(summary(&plan, [(LOST, "loss: b"); 3]).outcome, Outcome::Violation);
+        plan.known = KnownFindings::default();
+    }
+}
+
+#[test]
+fn an_exact_signature_with_several_causes_is_no_pass() {
+    const LOST: &str = "set: lost elements";
+    let mut plan = plan(Expectation::Valid);
+    let one = with_causes(&plan, [(LOST, "loss: a"); 3]);
+    let several = with_causes(&plan, [(LOST, "loss: a"), (LOST, "loss: b"), (LOST, "")]);
+    let old_id = plan.combinations[0].finding_id(&Signature::new(LOST));
+    let mut summary = |blocks: &str, records| {
+        plan.known = crate::parse_known(blocks, "known.toml").unwrap();
+        Summary::new(&plan, records, &FailureHistory::default(), None)
+    };
+    for name in [format!("id = '{old_id}'"), format!("signature = '{LOST}'")] {
+        let block = format!("[[known]]\n{name}\nlink = '7'");
+        assert_eq!(summary(&block, &one).outcome, Outcome::Passed);
+        let ambiguous = summary(&block, &several);
+        assert_eq!(ambiguous.outcome, Outcome::Unknown);
+        let narrower = ambiguous.findings.iter().filter(|it| it.needs_own_block).map(CampaignFinding::known_block);
+        assert_eq!(summary(&Vec::from_iter(narrower).join("\n"), &several).outcome, Outcome::Passed);
+    }
+    assert_eq!(summary("[[known]]\nsignature = 'set: lost*'\nlink = '7'", &several).outcome, Outcome::Passed);
+}

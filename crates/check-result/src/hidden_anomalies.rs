@@ -2,7 +2,7 @@
 //!
 //! The check for linearizability explains one anomaly. If that is a known finding, a second bug in the same history must still fail
 //! the run. So the check is repeated with relaxed histories, each of which lacks one class of anomalies. A relaxed history is
-//! legal if the real one is, so each of its violations is real.
+//! legal if the real one is, so each of its violations is real. The same holds for the history without the key of the witness.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +12,9 @@ use rashomon_verdict::Failure;
 use rashomon_workloads::{Checked, Model, ModelReport, Parameters};
 
 use crate::CheckResult;
+
+/// So many further keys with a violation are looked for. Each takes another check.
+const MAX_FURTHER_KEYS: usize = 8;
 
 /// What is wrong with a read, whatever the order of the operations.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,7 +28,7 @@ enum BadValue {
 type WriteCounts<'a> = BTreeMap<(&'a Key, &'a Value), usize>;
 
 impl CheckResult {
-    /// Adds a failure for each further kind of anomaly of registers, sets and lists. `operations` is the whole history.
+    /// Adds a failure for each further kind of anomaly: on other keys, and for registers, sets and lists also on the same one. `operations` is the whole history.
     #[must_use]
     pub fn with_hidden_anomalies(
         mut self,
@@ -37,19 +40,51 @@ impl CheckResult {
         let has_one_witness = matches!(check.result, ModelReport::Linearizability(_) | ModelReport::Sequential(_));
         let operations = check.operations.as_deref().unwrap_or(operations);
         self = self.with_separate_losses(check, parameters, operations, options);
-        let can_relax = |operation| is_supported(check.model, operation);
-        if self.failures.is_empty() || !has_one_witness || !operations.iter().all(can_relax) {
+        if self.failures.is_empty() || !has_one_witness {
             return self;
         }
-        for relaxed in relaxed_histories(check.model, operations, &parameters.initial) {
-            if let Ok(checked) = check.model.check(parameters, &relaxed, options) {
-                let result = Self::of(&checked, &relaxed).with_separate_losses(&checked, parameters, &relaxed, options);
-                self.failures.extend(failures_with_indexes(result));
-            }
+        let check_again = |relaxed: &[Operation]| {
+            let checked = check.model.check(parameters, relaxed, options).ok()?;
+            Some(Self::of(&checked, relaxed).with_separate_losses(&checked, parameters, relaxed, options))
+        };
+        let mut further = Vec::new();
+        if operations.iter().all(|operation| is_supported(check.model, operation)) {
+            let histories = relaxed_histories(check.model, operations, &parameters.initial);
+            further.extend(histories.iter().filter_map(|relaxed| check_again(relaxed)));
+        }
+        // Each check with a model of the user runs a program.
+        if check.model != Model::Custom {
+            further.extend(on_other_keys(&self, operations, check_again));
+        }
+        for mut result in further {
+            self.missing_writes.append(&mut result.missing_writes);
+            self.failures.extend(failures_with_indexes(result));
         }
         self.failures = Failure::distinct(self.failures);
         self
     }
+}
+
+/// Removes the key of each witness, and checks the rest of the history.
+fn on_other_keys(
+    first: &CheckResult,
+    operations: &[Operation],
+    check: impl Fn(&[Operation]) -> Option<CheckResult>,
+) -> Vec<CheckResult> {
+    let mut results: Vec<CheckResult> = Vec::new();
+    let mut rest = operations.to_vec();
+    while results.len() < MAX_FURTHER_KEYS {
+        // The checker names a witness after its key only if keys are independent.
+        let Some(key) = results.last().unwrap_or(first).anomalies.first().and_then(|it| it.key.as_ref()) else { break };
+        let count_before = rest.len();
+        rest.retain(|operation| operation.call.key().is_none_or(|own| own.to_string() != *key));
+        if rest.len() == count_before || rest.iter().any(|operation| operation.call.keys().len() != 1) {
+            break;
+        }
+        let Some(result) = check(&rest) else { break };
+        results.push(result);
+    }
+    results
 }
 
 /// With other operations, a relaxed history could have a violation that the real one lacks.
@@ -194,6 +229,12 @@ mod tests {
 
     /// The sorted signatures of consecutive operations, each with its outcome, its function and its value.
     fn signatures(model: Model, calls: &[(&str, &str, &str)]) -> Vec<String> {
+        signatures_of_keys(model, &[calls])
+    }
+
+    /// The same with one list of operations for each key.
+    fn signatures_of_keys(model: Model, keys: &[&[(&str, &str, &str)]]) -> Vec<String> {
+        let calls = keys.concat();
         let mut text = String::new();
         for (process, (outcome, f, value)) in calls.iter().enumerate() {
             let argument = if *f == "read" { "nil" } else { value };
@@ -201,7 +242,12 @@ mod tests {
             writeln!(text, "{{:process {process}, :type :{outcome}, :f :{f}, :value {value}}}").unwrap();
         }
         let history = ReadOptions::default().read_from("history.edn".as_ref(), text.as_bytes()).unwrap();
-        let operations = history.operations();
+        let mut operations = history.operations().to_vec();
+        let key_numbers = keys.iter().enumerate().flat_map(|(number, calls)| calls.iter().map(move |_| number));
+        for (operation, number) in operations.iter_mut().zip(key_numbers).filter(|(_, number)| *number > 0) {
+            operation.call.keys_mut().into_iter().for_each(|key| *key = format!("k{number}").as_str().into());
+        }
+        let operations = &operations[..];
         let parameters = Parameters::default();
         let options = Options::default();
         let check = model.check(&parameters, operations, &options).unwrap();
@@ -210,6 +256,14 @@ mod tests {
         let mut signatures: Vec<String> = result.failures.iter().map(|failure| failure.signature.to_string()).collect();
         signatures.sort();
         signatures
+    }
+
+    #[test]
+    fn an_anomaly_hides_none_on_another_key() {
+        let stale = [("ok", "write", "1"), ("ok", "write", "2"), ("ok", "read", "1"), ("ok", "read", "2")];
+        let lost = [("ok", "write", "1"), ("ok", "read", "1"), ("ok", "read", "nil"), ("ok", "read", "nil")];
+        let found = signatures_of_keys(Model::Register, &[&stale, &lost]);
+        assert_eq!(found, ["linearizability: lost write", "linearizability: stale read"]);
     }
 
     #[test]

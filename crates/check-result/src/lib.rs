@@ -44,6 +44,10 @@ pub struct CheckResult {
     pub anomalies: Vec<Anomaly>,
     /// The violations by signature, the main one first.
     pub failures: Vec<Failure>,
+    /// The violations that a lost write may explain, each with the signature of its failure. Some are not in `anomalies`, because
+    /// only a repeated check has found them.
+    #[serde(skip)]
+    pub missing_writes: Vec<(Signature, Anomaly)>,
     /// The losses that a pass may hide. Only runs count them.
     #[serde(default)]
     pub hidden_losses: HiddenLosses,
@@ -70,6 +74,7 @@ impl CheckResult {
         }
         result.lacks_data = check.is_empty();
         result.failures = signatures::history_failures(check, &result);
+        result.missing_writes = signatures::missing_writes(check, &result);
         result.verified(check.verification.as_ref())
     }
 
@@ -87,6 +92,7 @@ impl CheckResult {
             self.checker.verdict = Verdict::Unknown;
             self.anomalies.clear();
             self.failures.clear();
+            self.missing_writes.clear();
         }
         self
     }
@@ -112,6 +118,7 @@ impl CheckResult {
         let signature = signatures::of_violation(violation);
         Self {
             hidden_losses: HiddenLosses::default(),
+            missing_writes: Vec::new(),
             lacks_data: false,
             failures: vec![Failure::new(signature, summary.clone()).at(time)],
             summary: summary.clone(),
@@ -163,6 +170,7 @@ impl CheckResult {
             failures,
             anomalies: findings.into_iter().map(anomaly).collect(),
             hidden_losses: HiddenLosses::default(),
+            missing_writes: Vec::new(),
             lacks_data: false,
         })
     }
@@ -195,11 +203,18 @@ impl CheckResult {
 
     /// Replaces the signatures. They belong to the anomalies in the same order.
     #[must_use]
-    pub fn with_signatures(mut self, signatures: impl IntoIterator<Item = Signature>) -> Self {
-        let failure = |(anomaly, signature): (&Anomaly, _)| {
-            Failure::new(signature, anomaly.summary.clone()).at(anomaly.occurred_by())
+    pub fn with_signatures(self, signatures: impl IntoIterator<Item = Signature>) -> Self {
+        self.with_causes(signatures.into_iter().map(|signature| (signature, None)))
+    }
+
+    /// Like [`with_signatures`](Self::with_signatures), with the [cause](Failure::cause) of each.
+    #[must_use]
+    pub fn with_causes(mut self, names: impl IntoIterator<Item = (Signature, Option<Signature>)>) -> Self {
+        let failure = |(anomaly, (signature, cause)): (&Anomaly, _)| Failure {
+            cause,
+            ..Failure::new(signature, anomaly.summary.clone()).at(anomaly.occurred_by())
         };
-        self.failures = Failure::distinct(self.anomalies.iter().zip(signatures).map(failure));
+        self.failures = Failure::distinct(self.anomalies.iter().zip(names).map(failure));
         self
     }
 
@@ -233,6 +248,7 @@ impl CheckResult {
             anomalies: Vec::new(),
             failures: Vec::new(),
             hidden_losses: HiddenLosses::default(),
+            missing_writes: Vec::new(),
             lacks_data: false,
         }
     }
@@ -245,6 +261,7 @@ impl CheckResult {
             anomalies: Vec::new(),
             failures: Vec::new(),
             hidden_losses: HiddenLosses::default(),
+            missing_writes: Vec::new(),
             lacks_data: false,
         }
     }

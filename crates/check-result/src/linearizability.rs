@@ -53,6 +53,7 @@ pub(super) fn linearizability(
         },
         failures: Vec::new(),
         hidden_losses: HiddenLosses::default(),
+        missing_writes: Vec::new(),
         lacks_data: false,
         anomalies: anomaly.into_iter().collect(),
     }

@@ -58,6 +58,7 @@ pub(super) fn property(report: &PropertyReport, operations: &[Operation], histor
         },
         failures: Vec::new(),
         hidden_losses: HiddenLosses::default(),
+        missing_writes: Vec::new(),
         lacks_data: false,
         anomalies: report.anomalies.iter().enumerate().map(anomaly).collect(),
     }

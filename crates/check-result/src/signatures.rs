@@ -9,8 +9,10 @@ use rashomon_workloads::{Checked, Model, ModelReport};
 use super::CheckResult;
 use crate::{Check, Violation, partial_transaction};
 
-const LOST_ELEMENTS: &str = "lost elements";
-const LOST_INCREMENTS: &str = "lost increments";
+const LOST_ELEMENTS: &str = Signature::LOST_ELEMENTS;
+const LOST_INCREMENTS: &str = Signature::LOST_INCREMENTS;
+/// Of each kind of anomaly. Each is later followed through all file operations of its run.
+const MAX_MISSING_WRITES: usize = 3;
 
 /// The signature of a violation that clients can't see.
 pub(super) fn of_violation(violation: &Violation) -> Signature {
@@ -33,6 +35,20 @@ pub(super) fn history_failures(check: &Checked, result: &CheckResult) -> Vec<Fai
     let of_anomaly = |anomaly: &Anomaly| failure(&property, &anomaly.kind, &anomaly.summary).at(anomaly.occurred_by());
     let is_own_failure = |anomaly: &&Anomaly| !partial_transaction::explains(&result.anomalies[0], anomaly);
     Failure::distinct(result.anomalies.iter().filter(is_own_failure).map(of_anomaly))
+}
+
+/// See [`CheckResult::missing_writes`].
+pub(super) fn missing_writes(check: &Checked, result: &CheckResult) -> Vec<(Signature, Anomaly)> {
+    let has_one_witness = matches!(check.result, ModelReport::Linearizability(_) | ModelReport::Sequential(_));
+    let property = property_name(&result.checker);
+    let mut missing = Vec::new();
+    for signature in result.failures.iter().map(|failure| &failure.signature) {
+        let is_proof =
+            |anomaly: &&Anomaly| has_one_witness || failure(&property, &anomaly.kind, "").signature == *signature;
+        let proofs = result.anomalies.iter().filter(|anomaly| anomaly.proves_missing_write()).filter(is_proof);
+        missing.extend(proofs.take(MAX_MISSING_WRITES).map(|anomaly| (signature.clone(), anomaly.clone())));
+    }
+    missing
 }
 
 /// The signatures that come from the selected anomalies of a result.

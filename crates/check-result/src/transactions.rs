@@ -42,6 +42,7 @@ pub(super) fn transactions(name: &str, report: &TransactionReport, operations: &
         },
         failures: Vec::new(),
         hidden_losses: HiddenLosses::default(),
+        missing_writes: Vec::new(),
         lacks_data: false,
         anomalies,
     }

@@ -2,6 +2,7 @@
 
 use crate::error_line::{is_exit_notice, last_error, message_of};
 use crate::exit::Exit;
+use crate::fingerprint::{self, NativeFrame};
 use crate::normalize::{clean_line, clean_lines};
 use crate::trace::{Trace, find_traces, native_location};
 
@@ -14,6 +15,10 @@ const INIT_NOTICE: &str = "rashomon: `";
 pub struct Crash {
     /// The message and the top frames, or else the exit status and the last error: `AssertionError: full at add < serve`.
     pub cause: String,
+    /// The place in the code, and for a deliberate exit its message without data: `SIGSEGV at add+3`. `None` if that is the cause.
+    pub fingerprint: Option<String>,
+    exit: Exit,
+    reason: Reason,
     /// Whether the cause is from a stack trace or a failed assertion.
     pub has_trace: bool,
     /// Whether the cause ends with the names of functions.
@@ -22,6 +27,14 @@ pub struct Crash {
     only_function: Option<String>,
     /// The lines of the log from the beginning of this crash on.
     report: Vec<String>,
+}
+
+/// What a log says about the end of its process.
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Reason {
+    Trace(Trace),
+    /// Normalized; empty if no line explains the end.
+    Message(String),
 }
 
 impl Crash {
@@ -34,6 +47,9 @@ impl Crash {
         if let Some(trace) = fatal_trace(&traces, &lines, exit) {
             return Self {
                 cause: trace.to_string(),
+                fingerprint: None,
+                exit,
+                reason: Reason::Trace(trace.clone()),
                 has_trace: true,
                 has_frames: trace.has_frames(),
                 only_function: trace.only_function().map(Into::into),
@@ -43,17 +59,29 @@ impl Crash {
         // The process has survived all traces, so only later lines can explain its end.
         let start = traces.last().map_or(0, |trace| trace.lines.end);
         let error_line = last_error(&lines, start, exit);
-        let cause = match error_line {
-            Some(index) => format!("{exit}: {}", message_of(&lines[index])),
+        let message = error_line.map(|index| message_of(&lines[index]));
+        let cause = match &message {
+            Some(message) => format!("{exit}: {message}"),
             None => exit.to_string(),
         };
         let report = error_line.map(report_from).unwrap_or_default();
-        Self { cause, has_trace: false, has_frames: false, only_function: None, report }
+        let reason = Reason::Message(message.unwrap_or_default());
+        Self {
+            cause,
+            fingerprint: None,
+            exit,
+            reason,
+            has_trace: false,
+            has_frames: false,
+            only_function: None,
+            report,
+        }
     }
 
     /// Adds the functions that a tracer has found on the stack, the innermost first, unless the log has a stack trace.
     #[must_use]
-    pub fn with_native_frames(mut self, functions: &[String], exit: Exit) -> Self {
+    pub fn with_native_frames(mut self, functions: &[String]) -> Self {
+        let exit = self.exit;
         if !self.has_frames && !functions.is_empty() {
             self.cause = format!("{} at {}", self.cause, clean_line(&native_location(functions, exit)));
             self.has_frames = true;
@@ -65,6 +93,17 @@ impl Crash {
                     format!("{} < {}", self.cause, clean_line(&native_location(std::slice::from_ref(caller), exit)));
             }
         }
+        self
+    }
+
+    /// Sets [`Crash::fingerprint`]. `constants` are the parts of the program and of its libraries that have string literals.
+    #[must_use]
+    pub fn with_fingerprint(mut self, frames: &[NativeFrame], constants: &[Vec<u8>]) -> Self {
+        let fingerprint = match &self.reason {
+            Reason::Trace(trace) => fingerprint::of_trace(trace, frames, constants),
+            Reason::Message(message) => fingerprint::of_exit(self.exit, message, frames, constants),
+        };
+        self.fingerprint = Some(clean_line(&fingerprint)).filter(|fingerprint| *fingerprint != self.cause);
         self
     }
 

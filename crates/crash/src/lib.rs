@@ -8,18 +8,22 @@
 //! assert_eq!(Crash::find(log, Exit::Code(2)).cause, "panic: slot _ is taken at main.add");
 //! ```
 
+mod counts;
 mod crash;
 mod error_line;
 mod exit;
+mod fingerprint;
 mod forking_server;
 mod io_error;
 mod logged_error;
 mod normalize;
 mod trace;
 
+pub use counts::normalize_with_counts;
 pub use crash::Crash;
 pub use error_line::Severity;
 pub use exit::Exit;
+pub use fingerprint::NativeFrame;
 pub use forking_server::last_exception_of_forking_server;
 pub use io_error::{
     mentions_closed_connection, mentions_io_error, mentions_timeout, mentions_unreachable_peer, quotes_io_error,

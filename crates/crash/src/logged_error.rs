@@ -1,6 +1,7 @@
 //! Errors that a process has logged, whether or not it has survived them.
 
 use crate::error_line::message_of;
+use crate::fingerprint;
 use crate::normalize::clean_lines;
 use crate::trace::find_traces;
 
@@ -47,6 +48,8 @@ pub enum LoggedError {
     Trace {
         /// The same as [`Crash::cause`](crate::Crash::cause) if the process had died of it.
         cause: String,
+        /// See [`Crash::fingerprint`](crate::Crash::fingerprint).
+        fingerprint: Option<String>,
         /// Whether it only reports an earlier error of another thread, as a poisoned mutex does.
         is_consequence: bool,
     },
@@ -62,7 +65,11 @@ impl LoggedError {
         // Python names the thread in a line of its own.
         let max_start = usize::from(log.starts_with(THREAD_EXIT));
         match find_traces(&lines).first().filter(|trace| trace.lines.start <= max_start) {
-            Some(trace) => Self::Trace { cause: trace.to_string(), is_consequence: trace.is_consequence },
+            Some(trace) => {
+                let cause = trace.to_string();
+                let fingerprint = Some(fingerprint::of_trace(trace, &[], &[])).filter(|it| *it != cause);
+                Self::Trace { cause, fingerprint, is_consequence: trace.is_consequence }
+            }
             None => Self::Message(lines.first().map(|line| message_of(line)).unwrap_or_default()),
         }
     }

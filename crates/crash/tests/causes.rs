@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use rashomon_crash::Exit::{Code, Signal};
-use rashomon_crash::{Crash, Defect, Exit, LoggedError, normalize};
+use rashomon_crash::{Crash, Defect, Exit, LoggedError, NativeFrame, normalize};
 
 const ABORT: Exit = Signal(6);
 const SEGFAULT: Exit = Signal(11);
@@ -76,8 +76,10 @@ fn a_trace_that_the_process_has_survived_is_not_the_cause() {
 fn a_logged_panic_has_the_cause_of_its_crash() {
     let log = log("go-index");
     let panic = &log[log.find("panic: ").unwrap()..];
-    assert_eq!(LoggedError::at_start_of(panic), LoggedError::Trace { cause: GO_INDEX.into(), is_consequence: false });
-    let crash = Crash::find(&log, Code(2));
+    let crash = Crash::find(&log, Code(2)).with_fingerprint(&[], &[]);
+    let fingerprint = crash.fingerprint.clone();
+    let logged = LoggedError::Trace { cause: GO_INDEX.into(), fingerprint, is_consequence: false };
+    assert_eq!(LoggedError::at_start_of(panic), logged);
     assert!(crash.includes(panic.lines().next().unwrap()));
     assert!(!crash.includes("listening"));
 }
@@ -154,4 +156,42 @@ fn only_errors_that_no_program_chooses_are_defects() {
     assert_eq!(Defect::of_exit(jvm, ABORT), Some(Defect::Trap));
     assert_eq!(Defect::of_exit(&jvm.replace("SIGSEGV", "SIGBUS"), ABORT), Some(Defect::BusError));
     assert_eq!(Defect::of_exit("free(): double free detected in tcache 2\n", ABORT), Some(Defect::Trap));
+}
+
+fn fingerprint(log: &str, exit: Exit, frames: &[(&str, u64)]) -> String {
+    let frame = |(function, line): &(&str, u64)| NativeFrame { function: (*function).into(), line: Some(*line) };
+    let constants = [b"fatal: %s\n\0torn record near %s\0the index is full\0".to_vec()];
+    let crash = Crash::find(log, exit).with_fingerprint(&Vec::from_iter(frames.iter().map(frame)), &constants);
+    crash.fingerprint.unwrap_or(crash.cause)
+}
+
+#[test]
+fn a_fingerprint_has_the_place_and_the_message_without_its_data() {
+    let frames = [("die", 2), ("load", 9), ("main", 1)];
+    for data in ["", "qwhzkkpt", "x", "apple pie", "7f \u{fffd}k?"] {
+        let log = format!("fatal: torn record near {data}\n");
+        assert_eq!(fingerprint(&log, ABORT, &frames), "SIGABRT: torn record near at die+2 < load");
+    }
+    assert_eq!(fingerprint("fatal: the index is full\n", ABORT, &frames), "SIGABRT: index full at die+2 < load");
+    assert_eq!(fingerprint("fatal: the index is full\n", SEGFAULT, &frames), "SIGSEGV at die+2");
+}
+
+#[test]
+fn two_errors_in_one_function_differ_but_a_moved_function_does_not() {
+    let go = |line, offset| {
+        format!("panic: runtime error: nil\n\ngoroutine 1 [running]:\nmain.add()\n\t/kv.go:{line} +0x{offset}\n")
+    };
+    let python = |line, name| {
+        let frames = format!("  File \"kv.py\", line 9, in <module>\n  File \"kv.py\", line {line}, in add\n");
+        format!("Traceback (most recent call last):\n{frames}    {name}[0]\nIndexError: out of range\n")
+    };
+    let rust = |line, column| {
+        format!("thread 'main' panicked at kv.rs:{line}:{column}:\nno value\nstack backtrace:\n   0: kv::add\n")
+    };
+    let languages: [(&dyn Fn(u32, u32) -> String, Exit); 3] = [(&go, Code(2)), (&python, Code(1)), (&rust, Code(101))];
+    for (log, exit) in languages {
+        let of = |line, position| fingerprint(&log(line, position), exit, &[]);
+        assert_eq!(of(3, 10), of(30, 10));
+        assert_ne!(of(3, 10), of(4, 20));
+    }
 }

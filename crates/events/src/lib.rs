@@ -15,10 +15,12 @@ mod content;
 mod describe;
 mod difference;
 mod event;
+mod file_pattern;
 mod list;
 mod roles;
 
 pub use content::{Content, readable};
 pub use event::{Action, Event, FileCall, FileChange, Kind, Loss, Message};
+pub use file_pattern::file_pattern;
 pub use list::Events;
 pub use roles::Roles;

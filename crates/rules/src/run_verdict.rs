@@ -10,7 +10,8 @@ use rashomon_history::Operation;
 use rashomon_plan::{CheckResult, Environment, FinishedRun, Plan};
 use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 use rashomon_verdict::{
-    CheckerReport, Failure, Goal, GoalId, KnownKind, PropertyResult, Required, Signature, TrustProblem, Verdict,
+    Anomaly, CheckerReport, Failure, Goal, GoalId, KnownKind, PropertyResult, Required, Signature, TrustProblem,
+    Verdict,
 };
 use rashomon_workloads::ModelError;
 
@@ -210,6 +211,12 @@ impl RunVerdict {
             failure.later_faults = later.map(|(kind, _)| kind.clone()).collect();
         }
         failures
+    }
+
+    /// See [`CheckResult::missing_writes`].
+    #[must_use]
+    pub fn missing_writes(&self) -> Vec<(Signature, Anomaly)> {
+        self.checks.iter().flat_map(|check| check.missing_writes.iter().cloned()).collect()
     }
 
     /// Whether every check has a result, and none found a violation.

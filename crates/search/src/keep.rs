@@ -128,7 +128,7 @@ impl Keeper<'_> {
             return (plan, Vec::new());
         }
         let outcome = self.backend.run(&plan, &self.options.request(plan.seed));
-        let failed = outcome.checked().filter(|run| has_failure(&run.verdict, &self.failure.signature));
+        let failed = outcome.checked().filter(|run| has_failure(&run.verdict, self.failure.identity()));
         let played = failed.map(|run| run.rounds.clone()).unwrap_or_default();
         make_optional(&mut plan, &played);
         (plan, played)
@@ -262,7 +262,7 @@ impl Keeper<'_> {
             return false;
         }
         let outcome = self.backend.run(plan, &self.options.request(plan.seed));
-        outcome.checked().is_some_and(|run| has_failure(&run.verdict, &self.failure.signature))
+        outcome.checked().is_some_and(|run| has_failure(&run.verdict, self.failure.identity()))
     }
 
     /// If too few operations succeed, or no fault takes effect, the run would still be unknown after the fix.
@@ -276,7 +276,7 @@ impl Keeper<'_> {
             kinds.any(|kind| matches!(kind, KnownKind::Crash | KnownKind::NoRecovery | KnownKind::Runaway));
         let sends_requests = plan.script.as_ref().is_none_or(|script| !script.operations.is_empty());
         let can_pass = sends_requests && (has_outage || (meets_goals && has_all_results));
-        can_pass && has_failure(verdict, &self.failure.signature)
+        can_pass && has_failure(verdict, self.failure.identity())
     }
 }
 

@@ -12,7 +12,7 @@ const EXAMPLES: usize = 3;
 /// The runs that were kept so far.
 #[derive(Default)]
 pub(crate) struct KeptFiles {
-    /// By signature, and by whether the finding is known.
+    /// By identity, and by whether the finding is known.
     by_finding: HashMap<(Signature, bool), Examples>,
     unknown: usize,
     keeps_thin: bool,
@@ -37,14 +37,16 @@ impl KeptFiles {
             return self.unknown <= EXAMPLES;
         }
         let mut is_kept = false;
-        for failure in &verdict.failures {
-            let rank = Rank::new(&failure.signature, &verdict.failures, verdict.statistics.operations.total, seed);
+        for (position, failure) in verdict.failures.iter().enumerate() {
+            let rank = Rank::new(failure.identity(), &verdict.failures, verdict.statistics.operations.total, seed);
             let first = Examples { runs: 0, first_seed: seed, smallest: rank };
             let faults = failure.earlier_faults(&verdict.statistics.faults);
-            let is_known = known.link(&failure.signature, &faults).is_some();
-            let examples = self.by_finding.entry((failure.signature.clone(), is_known)).or_insert(first);
+            let is_known = known.link(&failure.signature, failure.cause.as_ref(), &faults).is_some();
+            let is_repeated =
+                verdict.failures[..position].iter().any(|earlier| earlier.identity() == failure.identity());
+            let examples = self.by_finding.entry((failure.identity().clone(), is_known)).or_insert(first);
             is_kept |= examples.runs < EXAMPLES || seed < examples.first_seed || rank < examples.smallest;
-            examples.runs += 1;
+            examples.runs += usize::from(!is_repeated);
             examples.first_seed = examples.first_seed.min(seed);
             examples.smallest = examples.smallest.min(rank);
         }

@@ -32,7 +32,7 @@ pub struct RandomSearch {
     pub folder: Option<PathBuf>,
     /// A scenario of the caller, which all runs then have.
     scenario: Option<Scenario>,
-    /// Whether to skip seeds whose scenario has had its share of the time, and most seeds that would repeat a finding. It is meant for
+    /// Whether to skip seeds whose scenario has had its share of the time, and most seeds that would repeat a new finding. It is meant for
     /// endless seeds and a deadline. `false` by default.
     pub skips_seeds: bool,
     budget: Budget,
@@ -150,7 +150,7 @@ impl RandomSearch {
         let Some(folder) = self.folder_of(seed) else { return RunRequest::default() };
         let mut request = RunRequest::saved(Location::Replacing(folder));
         if Capabilities::of(self.options.environment).repeats_exactly {
-            request.earlier_failures = self.summary.findings.iter().map(|finding| finding.signature.clone()).collect();
+            request.earlier_failures = self.summary.findings.iter().map(|finding| finding.identity().clone()).collect();
             let known = self.known.clone();
             let kept = Arc::clone(&self.kept);
             request.keep = Keep::If(Arc::new(move |verdict| {
@@ -165,7 +165,7 @@ impl RandomSearch {
         self.summary.set_known(&self.known);
         self.summary.remove_settled_goals(&mut run);
         self.summary.add(&run);
-        self.budget.observe(&run);
+        self.budget.observe(&run, &self.known);
         self.consecutive_errors = if run.outcome == RunStatus::Error { self.consecutive_errors + 1 } else { 0 };
         let has_only_errors = self.consecutive_errors == self.summary.runs.finished();
         let max_errors = if has_only_errors { MAX_FIRST_ERRORS } else { MAX_CONSECUTIVE_ERRORS };

@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::sequence::{break_if, run_sequence};
-use crate::variation::{has_failure, is_over, main_signature};
+use crate::variation::is_over;
 use crate::{EndedRun, Limits, Rate, RunRecord, RunStatus, SearchSummary};
 
 const TRIES_FILE: &str = "tries.json";
@@ -27,6 +27,8 @@ pub struct Tries<'a> {
     pub folder: &'a RunFolder,
     /// The failure to find again. By default that of the first run that fails.
     pub signature: Option<Signature>,
+    /// Its cause, if that is known. A try must then have this cause, with any signature.
+    pub cause: Option<Signature>,
     /// The run with whose hash all tries are compared.
     pub reference: Reference,
     /// The number of runs.
@@ -76,6 +78,8 @@ pub struct Try {
 pub struct TriesReport {
     /// The failure to find again. `None` if neither the original run nor a try has failed.
     pub signature: Option<Signature>,
+    /// Its cause, if that is known.
+    pub cause: Option<Signature>,
     /// The tries that have ended, by number.
     pub tries: Vec<Try>,
     /// Their sum.
@@ -103,8 +107,12 @@ impl Tries<'_> {
         mut progress: impl FnMut(&Try, Option<&CheckedRun>) + Send,
     ) -> (TriesReport, Result<()>) {
         let plan_written = write_json(&self.folder.plan(), self.plan);
-        let mut report =
-            TriesReport { signature: self.signature.clone(), tries: Vec::new(), summary: SearchSummary::default() };
+        let mut report = TriesReport {
+            signature: self.signature.clone(),
+            cause: self.cause.clone(),
+            tries: Vec::new(),
+            summary: SearchSummary::default(),
+        };
         let limits = Limits { threads: None, deadline: self.deadline };
         let runs = (1..=self.count).map(|number| (self.plan.clone(), self.request(number)));
         let mut has_data = false;
@@ -154,12 +162,14 @@ impl TriesReport {
         let goals = record.goals.iter().filter(|goal| goal.is_required()).cloned().collect();
         self.summary.add(&RunRecord { goals, ..record.clone() });
         let verdict = run.outcome.checked().map(|checked| &checked.verdict);
-        let violation = verdict.and_then(main_signature).cloned();
+        let violation = record.failures.first().map(|main| main.signature.clone());
         if self.signature.is_none() {
             self.signature.clone_from(&violation);
+            self.cause = record.failures.first().and_then(|main| main.cause.clone());
         }
-        let is_same =
-            verdict.zip(self.signature.as_ref()).is_some_and(|(verdict, signature)| has_failure(verdict, signature));
+        // The verdicts of earlier versions have no causes.
+        let name = self.cause.as_ref().or(self.signature.as_ref());
+        let is_same = name.is_some_and(|name| record.failures.iter().any(|failure| failure.is_named(name)));
         let result = match record.outcome {
             RunStatus::Invalid if is_same => TryResult::Same,
             RunStatus::Invalid => TryResult::Another,
@@ -217,6 +227,7 @@ impl TriesReport {
         json!({
             "verdict": self.verdict(),
             "signature": self.signature,
+            "cause": self.cause,
             "planned": rate.runs + self.summary.runs.not_run,
             "runs": rate.runs,
             "same": rate.failed,

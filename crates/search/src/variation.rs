@@ -1,11 +1,12 @@
 //! What shrinking and keeping share: both run variations of a plan, and look for one failure in them.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use rashomon_core::Time;
 use rashomon_run::results::RunFolder;
 use rashomon_run::{Backend, Capabilities, CheckedRun, Location, RunError, RunRequest};
-use rashomon_verdict::{Anomaly, Signature, Verdict, VerdictFile};
+use rashomon_verdict::{Anomaly, Failure, Signature, Verdict, VerdictFile};
 
 use crate::Limits;
 
@@ -18,7 +19,7 @@ const LONG_BUDGET: Duration = Duration::from_secs(600);
 pub struct VariationOptions<'a> {
     /// An empty folder for the result. It also gets a subfolder for each run in progress.
     pub folder: &'a RunFolder,
-    /// A part of the signature of the failure to look for. By default it is the main failure of the run.
+    /// A part of the signature or the cause of the failure to look for. By default it is the main failure of the run.
     pub signature: Option<&'a str>,
     /// The time limit. By default 1 minute if runs are [fast](Capabilities::is_fast), and 10 minutes otherwise.
     pub budget: Option<Duration>,
@@ -64,22 +65,28 @@ impl VariationOptions<'_> {
         self.budget.unwrap_or(if capabilities.is_fast { SHORT_BUDGET } else { LONG_BUDGET })
     }
 
-    /// The signature to look for, of those that this run has.
+    /// The [identity](Failure::identity) of the failure to look for, of those that this run has.
     ///
     /// # Errors
     /// The run has no failure, or not exactly one that fits the options.
     pub fn target(&self, verdict: &VerdictFile) -> Result<Signature, VariationError> {
-        let signatures = Vec::from_iter(verdict.failures.iter().map(|failure| failure.signature.clone()));
-        let main = signatures.first().ok_or(VariationError::NotInvalid(verdict.verdict))?;
-        let Some(text) = self.signature else { return Ok(main.clone()) };
+        let failures = &verdict.failures;
+        let main = failures.first().ok_or(VariationError::NotInvalid(verdict.verdict))?;
+        let Some(text) = self.signature else { return Ok(main.identity().clone()) };
         // One signature may be a part of another one.
-        if let Some(equal) = signatures.iter().find(|signature| signature.as_str() == text) {
-            return Ok(equal.clone());
+        let name = Signature::new(text);
+        let equal = failures.iter().find(|failure| *failure.identity() == name);
+        if let Some(equal) = equal.or_else(|| failures.iter().find(|failure| failure.signature == name)) {
+            return Ok(equal.identity().clone());
         }
-        let matching = Vec::from_iter(signatures.iter().filter(|signature| signature.as_str().contains(text)));
-        match matching[..] {
-            [only] => Ok(only.clone()),
-            _ => Err(VariationError::Signature { text: text.into(), signatures }),
+        let has_text = |it: &&Failure| it.signature.as_str().contains(text) || it.identity().as_str().contains(text);
+        let mut matching = BTreeSet::from_iter(failures.iter().filter(has_text).map(Failure::identity));
+        match matching.pop_first() {
+            Some(only) if matching.is_empty() => Ok(only.clone()),
+            _ => {
+                let names = failures.iter().flat_map(|failure| [&failure.signature].into_iter().chain(&failure.cause));
+                Err(VariationError::Signature { text: text.into(), signatures: names.cloned().collect() })
+            }
         }
     }
 
@@ -108,13 +115,13 @@ pub(crate) fn is_over(backend: &dyn Backend, limits: &Limits, next_run: Duration
     backend.is_stopped() || limits.deadline.is_some_and(|deadline| Instant::now() + next_run >= deadline)
 }
 
-/// Whether the run has this failure. It may have further ones, and which is the main one depends on chance.
-pub(crate) fn has_failure(verdict: &VerdictFile, signature: &Signature) -> bool {
-    verdict.failures.iter().any(|failure| failure.signature == *signature)
+/// Whether the run has a failure with this cause or signature. It may have further ones, and which is the main one depends on chance.
+pub(crate) fn has_failure(verdict: &VerdictFile, name: &Signature) -> bool {
+    verdict.failures.iter().any(|failure| failure.is_named(name))
 }
 
-pub(crate) fn main_signature(verdict: &VerdictFile) -> Option<&Signature> {
-    verdict.failures.first().map(|failure| &failure.signature)
+pub(crate) fn main_identity(verdict: &VerdictFile) -> Option<&Signature> {
+    verdict.failures.first().map(Failure::identity)
 }
 
 /// The anomaly that shows this failure.

@@ -160,8 +160,8 @@ pub struct Exit {
     pub origin: Origin,
     /// The time since it was created or last loaded a program.
     pub age: Duration,
-    /// If a signal such as SIGSEGV explains its end: its own functions on the stack at that time, the innermost first.
-    pub crash_frames: Vec<String>,
+    /// Where it has failed.
+    pub crash_place: crate::CrashPlace,
 }
 
 /// The requests that a process and its descendants have sent.

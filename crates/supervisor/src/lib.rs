@@ -40,14 +40,14 @@ pub use control::{
     Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, MessageCounts, OperationFilter,
     ReachedOperation, Responses, Traffic,
 };
-pub use engine::{CrashSite, FatalTrap, supervise};
+pub use engine::{CrashPlace, CrashSite, FatalTrap, supervise};
 pub use isolation::{Core, PrivateFiles};
 pub use machine::{Machine, check_address_layout};
 pub use node_files::{Layer, NodeFiles, NodeMounts, RunPaths};
 pub use options::Options;
 pub use origin::Origin;
 pub use rejections::Rejections;
-pub use report::{BlockedThread, Ending, HeldThread, HoldCause, Report, SiteCounts, SupervisorError};
+pub use report::{BlockedThread, Ending, HeldThread, HoldCause, Report, SiteCounts, SupervisorError, WaitReason};
 pub use site::CodeSite;
 pub use trace::{RunHash, Trace};
 pub use wall_clock::WallClock;

@@ -40,6 +40,8 @@ pub struct Options {
     pub spin_loops: Vec<CodeSite>,
     /// Whether to record [events](crate::Report::events). It does not change the run.
     pub records_events: bool,
+    /// Whether to record them without the messages, which is much cheaper.
+    pub records_files: bool,
     /// The hosts whose calls that change or sync files are counted, so that a breakpoint can wait for one.
     pub counted_hosts: Vec<HostId>,
     /// Whether threads can be held. Like the next four options, it only costs time, and changes nothing until a hold is requested.
@@ -78,6 +80,7 @@ impl Options {
             spin_limit: Duration::from_secs(10),
             spin_loops: Vec::new(),
             records_events: false,
+            records_files: false,
             counted_hosts: Vec::new(),
             has_holds: false,
             holds_in_code: false,

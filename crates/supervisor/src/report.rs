@@ -42,7 +42,7 @@ pub struct Report {
     pub has_cpuid_faults: bool,
     /// In the order in which they began.
     pub holds: Vec<HeldThread>,
-    /// Empty without [`Options::records_events`](crate::Options::records_events).
+    /// Without [`Options::records_events`](crate::Options::records_events), it lacks those that may be idle.
     pub blocked: Vec<BlockedThread>,
     /// The calls that have changed or synced files, by site: `fsync of *.wal after write`. Empty without
     /// [`Options::counted_hosts`](crate::Options::counted_hosts).
@@ -111,8 +111,25 @@ pub struct BlockedThread {
     pub thread: Option<i32>,
     /// When it started to wait. For a goroutine, it is when the host was stopped, and the wait may have been short.
     pub from: Time,
+    /// When it was last seen waiting.
+    pub until: Time,
+    /// `None` if it may only be idle.
+    pub reason: Option<WaitReason>,
     /// The innermost first.
     pub stack: Vec<SourceFrame>,
+}
+
+/// Why a [`BlockedThread`] is stuck, and not idle. Earlier ones are closer to the cause of a stall.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum WaitReason {
+    /// It holds a mutex for which another thread waits.
+    HoldsLock,
+    /// It waits for a mutex. A goroutine may also wait to send on a channel.
+    NeedsLock,
+    /// It has read a request, and no response was sent.
+    HasRequest,
+    /// It began to wait after its process was asked to stop.
+    IsStopping,
 }
 
 impl Report {

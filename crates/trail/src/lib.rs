@@ -1,7 +1,7 @@
 //! Follows the value of a violation through the events of a run: who sent it, who wrote it to a file, and where it was lost.
 //!
 //! It knows no protocol and no file format. `subject.rs` chooses the value, `pattern.rs` finds it in bytes, and `journey.rs` collects its
-//! events. `steps.rs` and `summary.rs` describe them. They state what happened, never that it is the cause.
+//! events. `steps.rs` and `summary.rs` describe them. They state what happened, never that it is the cause. `loss.rs` names the file operation that has lost a value.
 //!
 //! ```
 //! use rashomon_trail::Tracer;
@@ -13,6 +13,7 @@
 mod crash;
 mod history;
 mod journey;
+mod loss;
 mod pattern;
 mod steps;
 mod subject;
@@ -30,6 +31,7 @@ use rashomon_verdict::{Anomaly, KnownKind, Trail};
 
 pub use history::events_of;
 use journey::Journey;
+pub use loss::{LossCause, LostAt, may_restart};
 use subject::Subject;
 
 /// The operation that has written the value of a violation. For an invariant, the message must name that value.

@@ -171,6 +171,10 @@ fn written_in_transaction(step: &MicroOp) -> Option<(String, &Value)> {
     }
 }
 
+pub(crate) fn has_read(operation: &Operation, pattern: &Pattern) -> bool {
+    read_values(operation, &pattern.key).is_some_and(|values| values.contains(&pattern.value))
+}
+
 /// `None` if the operation has not read this key.
 fn read_values(operation: &Operation, key: &str) -> Option<BTreeSet<String>> {
     let mut returned = operation.outcome.returned()?;

@@ -65,7 +65,13 @@ impl Anomaly {
     /// Whether writes were lost, or a loss of the newest writes would look like this violation.
     #[must_use]
     pub fn may_be_loss(&self) -> bool {
-        self.lost_writes.is_some() || can_follow_from_loss(&self.kind) && !self.is_behind()
+        self.lost_writes.is_some() || self.proves_missing_write()
+    }
+
+    /// The same for its own operations. [`Anomaly::lost_writes`] is about the whole history.
+    #[must_use]
+    pub fn proves_missing_write(&self) -> bool {
+        can_follow_from_loss(&self.kind) && !self.is_behind()
     }
 }
 

@@ -7,14 +7,18 @@ use rashomon_core::Time;
 use rashomon_nemesis::FaultKind;
 use serde::{Deserialize, Serialize};
 
+use crate::known_kind::can_follow_from_loss;
 use crate::statistics::FaultCounts;
 use crate::{KnownKind, printable};
 
 /// One violated property of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Failure {
-    /// What all occurrences of this failure have in common.
+    /// The symptom, without the details of this occurrence. One bug may have several, and two bugs may share one.
     pub signature: Signature,
+    /// Where it comes from, if that is known: `crash: SIGSEGV at add+3`, `loss: a write to *.log was not synced`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Signature>,
     /// One sentence about this occurrence.
     pub description: String,
     /// The time by which it had occurred, if the check knows that.
@@ -29,7 +33,19 @@ impl Failure {
     /// A failure at an unknown time.
     #[must_use]
     pub fn new(signature: Signature, description: String) -> Self {
-        Self { signature, description, at_ns: None, later_faults: BTreeSet::new() }
+        Self { signature, cause: None, description, at_ns: None, later_faults: BTreeSet::new() }
+    }
+
+    /// What all failures of one finding have in common: the cause, or else the signature.
+    #[must_use]
+    pub fn identity(&self) -> &Signature {
+        self.cause.as_ref().unwrap_or(&self.signature)
+    }
+
+    /// Whether this is its cause or its signature.
+    #[must_use]
+    pub fn is_named(&self, name: &Signature) -> bool {
+        self.signature == *name || self.identity() == name
     }
 
     /// Sets [`Failure::at_ns`].
@@ -53,12 +69,13 @@ impl Failure {
         has_taken_effect || matches!(kind.parse(), Ok(FaultKind::Disk))
     }
 
-    /// Keeps the first failure with each signature, with the earliest time of that signature.
+    /// Keeps the first failure with each signature and cause, and gives it the earliest time of them.
     #[must_use]
     pub fn distinct(failures: impl IntoIterator<Item = Self>) -> Vec<Self> {
         let mut distinct: Vec<Self> = Vec::new();
         for failure in failures {
-            match distinct.iter_mut().find(|first| first.signature == failure.signature) {
+            match distinct.iter_mut().find(|first| first.signature == failure.signature && first.cause == failure.cause)
+            {
                 Some(first) => first.at_ns = first.at_ns.into_iter().chain(failure.at_ns).min(),
                 None => distinct.push(failure),
             }
@@ -73,6 +90,16 @@ impl Failure {
 pub struct Signature(String);
 
 impl Signature {
+    /// It begins the signature if a lost write was read, but never acknowledged. So a pattern with `*` at its end never matches both
+    /// kinds of losses.
+    pub const UNACKNOWLEDGED: &str = "unacknowledged write";
+    /// The kind of a loss in a set or a list.
+    pub const LOST_ELEMENTS: &str = "lost elements";
+    /// The kind of a loss in a counter.
+    pub const LOST_INCREMENTS: &str = "lost increments";
+    /// It begins the signature of each violation of liveness.
+    pub const LIVENESS: &str = "liveness";
+
     /// Makes the text one printable line with single spaces.
     pub fn new(text: impl Into<String>) -> Self {
         let text = text.into();
@@ -90,6 +117,26 @@ impl Signature {
     #[must_use]
     pub fn is_crash(&self) -> bool {
         self.0.split(':').next() == Some(KnownKind::CRASH)
+    }
+
+    /// Whether something that had to happen did not, or only too late.
+    #[must_use]
+    pub fn is_about_liveness(&self) -> bool {
+        self.is_case_of(&Self::new(Self::LIVENESS))
+    }
+
+    /// Whether it begins with [`Self::UNACKNOWLEDGED`].
+    #[must_use]
+    pub fn is_unacknowledged(&self) -> bool {
+        self.is_case_of(&Self::new(Self::UNACKNOWLEDGED))
+    }
+
+    /// Whether some failures with this signature get a [cause](Failure::cause), and others don't.
+    #[must_use]
+    pub fn has_optional_cause(&self) -> bool {
+        let kind = self.0.rsplit(": ").next().unwrap_or_default();
+        let may_be_loss = [Self::LOST_ELEMENTS, Self::LOST_INCREMENTS].contains(&kind) || can_follow_from_loss(kind);
+        may_be_loss || self.is_crash() || self.is_about_liveness()
     }
 
     /// Whether a read returned a value that had been replaced.

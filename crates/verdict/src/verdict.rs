@@ -13,7 +13,7 @@ use crate::{Anomaly, Goal, NodeEvent, OperationRecord, PropertyResult, TrustProb
 
 /// The schema version of `verdict.json`. It increases when a field is removed or changes its meaning. New fields don't change
 /// it, so readers must ignore unknown fields.
-pub const SCHEMA_VERSION: u32 = 3;
+pub const SCHEMA_VERSION: u32 = 4;
 
 /// The result of a check or a run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -90,7 +90,7 @@ pub struct VerdictFile {
     pub summary: String,
     /// The reason for the verdict, in one paragraph.
     pub reason: String,
-    /// Every violated property once, the main one first. Empty unless the run is invalid.
+    /// Every violated property once for each of its causes, the main one first. Empty unless the run is invalid.
     #[serde(default)]
     pub failures: Vec<Failure>,
     /// Background that is needed to interpret the verdict.
@@ -142,11 +142,11 @@ impl VerdictFile {
         self.verdict == Verdict::Unknown && self.trust_problems.is_empty()
     }
 
-    /// The violation that proves the failure with this signature. `None` if the run lacks that failure, or only knows that it exists.
+    /// The violation that proves the failure with this cause or signature. `None` if the run lacks that failure, or only knows that it exists.
     #[must_use]
-    pub fn anomaly_of(&self, signature: &Signature) -> Option<&Anomaly> {
-        let position = self.failures.iter().position(|failure| failure.signature == *signature)?;
-        let description = &self.failures[position].description;
+    pub fn anomaly_of(&self, name: &Signature) -> Option<&Anomaly> {
+        let position = self.failures.iter().position(|failure| failure.is_named(name))?;
+        let Failure { signature, description, .. } = &self.failures[position];
         let by_kind = self.anomalies.iter().find(|anomaly| signature.as_str().ends_with(&anomaly.kind));
         let by_description = || self.anomalies.iter().find(|anomaly| anomaly.summary.contains(description));
         let main = self.anomalies.first().filter(|_| position == 0);
@@ -327,6 +327,13 @@ mod tests {
         let golden = include_str!("../tests/verdict.json");
         assert_eq!(text, golden, "the schema of verdict.json changed");
         assert_eq!(serde_json::from_str::<VerdictFile>(golden).unwrap(), file);
+    }
+
+    #[test]
+    fn a_file_of_version_3_opens_whole() {
+        let text = include_str!("../tests/verdict-3.json");
+        let file: VerdictFile = serde_json::from_str(text).unwrap();
+        assert_eq!(serde_json::to_string_pretty(&file).unwrap() + "\n", text);
     }
 
     #[test]

@@ -220,7 +220,7 @@ fn print_findings(summary: &Summary, folder: &Path, output: &Output) {
     for finding in others.iter().take(LISTED_FINDINGS) {
         let label = if finding.fails() { "finding" } else { "known" };
         let link = finding.known.as_ref().map_or(String::new(), |link| format!(", {link}"));
-        unwrapped_row(label, &format!("{} {}  ({}{link})", finding.id, finding.signature, finding.frequency()));
+        unwrapped_row(label, &format!("{} {}  ({}{link})", finding.id, finding.identity(), finding.frequency()));
         finding.list_symptoms().iter().for_each(|symptoms| row("", &format!("also seen: {symptoms}")));
     }
     if let Some(more @ 1..) = others.len().checked_sub(LISTED_FINDINGS) {
@@ -228,6 +228,11 @@ fn print_findings(summary: &Summary, folder: &Path, output: &Output) {
     }
     for name in &summary.known_not_found {
         unwrapped_row("not found", &format!("{name}  (marked as known)"));
+    }
+    let blocks = Vec::from_iter(findings.iter().filter(|it| it.needs_own_block).map(|it| it.known_block()));
+    if !blocks.is_empty() {
+        outln!("\nOne known signature covers several causes. Replace its block with those of these that you know:\n");
+        outln!("{}", printable_lines(&blocks.join("\n\n")));
     }
 }
 

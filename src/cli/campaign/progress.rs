@@ -120,7 +120,7 @@ impl ProgressLine {
         let known = plan.known_in(combination);
         // The further failures of a run are mostly symptoms of its first one.
         let Some(failure) = run.failures.iter().find(|failure| known.link_in(failure, run).is_none()) else { return };
-        let id = combination.finding_id(&failure.signature);
+        let id = combination.finding_id(failure.identity());
         if self.ids.insert(id.clone()) {
             let headline = printable(&ellipsis(&failure.description, MAX_HEADLINE_CHARS));
             self.bar.suspend(|| errln!("seed {} found {id}: {headline}", run.seed));

@@ -1,4 +1,4 @@
-/* Crashes in the way that its argument names, without a word in its log. */
+/* Crashes in the way that its argument names, mostly without a word in its log. */
 #include <arpa/inet.h>
 #include <assert.h>
 #include <pthread.h>
@@ -19,6 +19,14 @@ static void give_up(void) { end_report(); }
 static void call_hook(void) { no_function(); }
 static void handle_crash(int number) { abort(); }
 static void __attribute__((noinline)) must(int condition) { assert(condition); }
+static void copy_entry(int is_read) {
+    if (is_read) printf("%d", *no_data);
+    *no_data = 1;
+}
+static void reject_record(const char *record) {
+    fprintf(stderr, "fatal: bad checksum near %s\n", record);
+    abort();
+}
 static void load_index(void) { exit(1); }
 static void parse_number(void) { *no_data = atoi((char *)no_data); }
 
@@ -45,6 +53,8 @@ static void touch_guard_page(void) {
 static void *serve(void *bug) {
     if (!strcmp(bug, "traps")) touch_guard_page();
     if (!strcmp(bug, "assert")) must(no_data != NULL);
+    if (!strncmp(bug, "copy", 4)) copy_entry(!strcmp(bug, "copy-read"));
+    if (!strncmp(bug, "record-", 7)) reject_record((char *)bug + 7);
     if (!strcmp(bug, "exit")) load_index();
     if (!strcmp(bug, "parse")) parse_number();
     if (!strcmp(bug, "pipe")) notify_peer();

@@ -35,8 +35,13 @@ impl Program {
         Self(folder)
     }
 
-    /// The signatures of all crashes in one run. A shell wraps the program, and passes on its exit status.
+    /// The signatures of all crashes in one run.
     fn crashes(&self, bug: &str, options: &str) -> Vec<String> {
+        self.field_of_crashes("signature", bug, options)
+    }
+
+    /// A shell wraps the program, and passes on its exit status.
+    fn field_of_crashes(&self, field: &str, bug: &str, options: &str) -> Vec<String> {
         let description = self.0.path().join("crash.toml");
         let fields = format!(
             r#"
@@ -54,7 +59,7 @@ impl Program {
         let run = Run::of(&format!("{} --nemesis none --time-limit 1s --seed 1 {options}", description.display()));
         run.output.expect_code(1);
         let verdict = run.verdict();
-        let signatures = verdict["failures"].as_array().unwrap().iter().map(|it| it["signature"].as_str().unwrap());
+        let signatures = verdict["failures"].as_array().unwrap().iter().filter_map(|it| it[field].as_str());
         signatures.filter_map(|signature| signature.strip_prefix("crash: ")).map(Into::into).collect()
     }
 }
@@ -113,4 +118,20 @@ fn crashes_of_a_stripped_program_differ_and_are_the_same_in_real_time() {
 fn a_rust_panic_has_frames_by_default() {
     let crashes = Program::build("rustc crash.rs").crashes("", "--simulate");
     assert_eq!(crashes, ["panic: the log is full at crash::rotate_log < crash::main"]);
+}
+
+#[test]
+fn the_cause_of_a_crash_is_its_line_in_the_function_and_its_message_without_data() {
+    if !has(&["cc"]) || !can_build_sandboxes() {
+        return;
+    }
+    let moved = "echo 'int unrelated;' | cat - crash.c > moved.c && cc -pthread -g -o crash moved.c";
+    for (build, options) in [("cc -pthread -g -o crash crash.c", "--simulate"), (moved, "")] {
+        let program = Program::build(build);
+        let causes = |bug| program.field_of_crashes("cause", bug, options);
+        assert_eq!(causes("copy-read"), ["SIGSEGV at copy_entry+1"]);
+        assert_eq!(causes("copy-write"), ["SIGSEGV at copy_entry+2"]);
+        let record = if options.is_empty() { "record-qwhzkkpt" } else { "record-banana" };
+        assert_eq!(causes(record), ["SIGABRT: fatal checksum near at reject_record+2 < serve"]);
+    }
 }

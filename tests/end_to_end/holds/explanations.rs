@@ -34,10 +34,16 @@ fn expect_remarks(run: &Run, parts: &[&str]) {
     assert!(parts.iter().all(|part| remarks.contains(part)), "{remarks}");
 }
 
+#[track_caller]
+fn expect_cause(run: &Run, functions: &str) {
+    assert_eq!(run.verdict()["failures"][0]["cause"], format!("liveness: threads wait in {functions}"));
+}
+
 #[test]
 fn a_deadlock_shows_where_each_thread_waits() {
     let Some((_folder, run)) = find("lock-order", "cc", "delete") else { return };
     expect_remarks(&run, &["waits in delete_item (lock-order.c:", "waits in store_read (lock-order.c:"]);
+    expect_cause(&run, "delete_item, store_read");
 }
 
 #[test]
@@ -58,4 +64,5 @@ fn a_deadlock_shows_where_each_python_thread_waits() {
     let reader = format!("waits in read (lock_order.py:{})", line("with first, second"));
     let writer = format!("waits in write (lock_order.py:{})", line("with second, first"));
     expect_remarks(&run, &[&reader, &writer]);
+    expect_cause(&run, "read, write");
 }

@@ -2,6 +2,7 @@
 
 mod findings;
 mod interruptions;
+mod losses;
 mod projects;
 mod same_results;
 mod verdicts;

@@ -9,7 +9,7 @@ use toml::de::DeTable;
 use super::value::{Value, elements, text, unknown_key};
 use super::{FileError, Problem, blocks};
 
-const KEYS: [&str; 5] = ["id", "signature", "faults", "test", "link"];
+const KEYS: [&str; 6] = ["id", "signature", "exact", "faults", "test", "link"];
 
 /// Reads the `[[known]]` blocks in the text of the file with this path. It may be a campaign file.
 ///
@@ -58,9 +58,14 @@ pub(super) fn read_blocks(value: &Value<'_>) -> Result<KnownFindings, Problem> {
         if test.as_ref().is_some_and(|path| Path::new(path).file_name().is_none()) {
             return Err(Problem::new(at, "test needs the path of a regression test, such as regressions/lost.toml"));
         }
-        known.push(KnownFinding { ids, signature, faults, test, link });
+        let exact = entries.get("exact").map(|(_, value)| flag("exact", value)).transpose()?.unwrap_or_default();
+        known.push(KnownFinding { ids, signature, exact, faults, test, link });
     }
     Ok(KnownFindings::new(known))
+}
+
+fn flag(name: &str, value: &Value<'_>) -> Result<bool, Problem> {
+    value.get_ref().as_bool().ok_or_else(|| Problem::new(value.span().start, format!("{name} must be true or false")))
 }
 
 fn ids(value: &Value<'_>) -> Result<Vec<FindingId>, Problem> {

@@ -61,7 +61,7 @@ fn finding_case(finding: &CampaignFinding) -> TestCase {
         finding.in_common(),
         run.command
     )));
-    let mut case = TestCase::new(text(finding.signature.as_str()), status);
+    let mut case = TestCase::new(text(finding.identity().as_str()), status);
     case.set_classname(&finding.system).set_time(duration(run.seconds));
     case
 }

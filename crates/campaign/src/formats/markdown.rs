@@ -50,7 +50,7 @@ fn finding_entry(finding: &CampaignFinding) -> String {
     format!(
         "- {} {} in {} of {} ({})<br>{}<br>{}{symptoms}<br>{}\n",
         finding.id,
-        code(finding.signature.as_str()),
+        code(finding.identity().as_str()),
         finding.frequency(),
         escape(&finding.system),
         escape(&finding.status()),

@@ -109,6 +109,7 @@ impl Page<'_> {
                 }
                 p.reason {
                     code { (finding.signature) } " was in " (finding.frequency()) ". In common: " (finding.in_common()) "."
+                    @if let Some(cause) = &finding.cause { " It comes from: " (cause) "." }
                     @if let Some(symptoms) = finding.list_symptoms() { " Also seen: " (symptoms) "." }
                 }
                 @if self.only().is_none() {

@@ -125,7 +125,7 @@ impl Files {
         for finding in summary.findings.iter_mut().filter(|finding| finding.fails()) {
             let mut shrunk = self.shrunk.iter();
             let own =
-                shrunk.find(|(system, signature, _)| *system == finding.system && *signature == finding.signature);
+                shrunk.find(|(system, signature, _)| *system == finding.system && signature == finding.identity());
             finding.shrunk = own.map(|(.., run)| run.clone());
         }
         join_by_cause(&mut summary.findings);

@@ -55,7 +55,7 @@ impl Campaign {
             match result {
                 Ok(None) => {}
                 Ok(Some(shrunk)) => {
-                    files.shrunk.push((finding.system.clone(), finding.signature.clone(), shrunk));
+                    files.shrunk.push((finding.system.clone(), finding.identity().clone(), shrunk));
                     // The others may have turned out to be its symptoms.
                     let findings = files.update(plan, records).findings;
                     pending.retain(|other| findings.iter().any(|finding| finding.id == other.id));
@@ -98,7 +98,7 @@ impl Campaign {
         let experiment_time = budget / EXPERIMENT_PART;
         let options = VariationOptions {
             folder: &folder,
-            signature: Some(finding.signature.as_str()),
+            signature: Some(finding.identity().as_str()),
             budget: Some(budget - experiment_time),
             threads: self.options.threads,
         };

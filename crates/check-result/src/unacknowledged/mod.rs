@@ -15,9 +15,6 @@ use rashomon_workloads::{Check, Checked, Model, ModelReport, Parameters, Request
 
 use crate::{CheckResult, signatures};
 
-/// It comes first, so that a pattern with `*` at its end never matches both kinds of losses.
-const LABEL: &str = "unacknowledged write";
-
 impl CheckResult {
     /// Renames the losses of unacknowledged writes, and adds the acknowledged losses that they have hidden.
     #[must_use]
@@ -52,12 +49,11 @@ impl CheckResult {
         let is_gone = |anomaly: &Anomaly| is_legal || has_changed_operation(anomaly, operations, &relaxed);
         let unacknowledged =
             signatures::of_anomalies(check, &self, |anomaly| anomaly.may_be_loss() && is_gone(anomaly));
-        for Failure { signature, .. } in &mut self.failures {
-            if unacknowledged.contains(signature) && !remains(signature) {
-                *signature = labeled(signature);
-            }
-        }
+        self.label_as_unacknowledged(|signature| unacknowledged.contains(signature) && !remains(signature));
+        // The first proof of such a signature may be about either kind of write.
+        self.missing_writes.retain(|(signature, anomaly)| !remains(signature) || !is_gone(anomaly));
         let acknowledged = signatures::of_anomalies(&second_check, &second, Anomaly::may_be_loss);
+        self.missing_writes.extend(second.missing_writes.iter().cloned());
         let hidden = crate::hidden_anomalies::failures_with_indexes(second);
         self.failures.extend(hidden.into_iter().filter(|failure| acknowledged.contains(&failure.signature)));
         self.failures = Failure::distinct(self.failures);
@@ -81,20 +77,22 @@ impl CheckResult {
             Model::Range | Model::RangeTxn | Model::Files | Model::KeyValue | Model::KeyValueWhole | Model::Custom
                 if respects_real_time(checked) && dirty_reads::explain_all(check, &self, history, options) =>
             {
-                self.failures.iter_mut().for_each(|failure| failure.signature = labeled(&failure.signature));
+                self.label_as_unacknowledged(|_| true);
             }
             _ => {}
         }
         self.failures = Failure::distinct(self.failures);
         self
     }
-}
 
-fn labeled(signature: &Signature) -> Signature {
-    if signature.is_case_of(&Signature::new(LABEL)) {
-        return signature.clone();
+    fn label_as_unacknowledged(&mut self, is_selected: impl Fn(&Signature) -> bool) {
+        let of_failures = self.failures.iter_mut().map(|failure| &mut failure.signature);
+        for signature in of_failures.chain(self.missing_writes.iter_mut().map(|(signature, _)| signature)) {
+            if is_selected(signature) && !signature.is_unacknowledged() {
+                *signature = Signature::new(format!("{}: {signature}", Signature::UNACKNOWLEDGED));
+            }
+        }
     }
-    Signature::new(format!("{LABEL}: {signature}"))
 }
 
 /// At weaker levels, only the reads before a loss prove it, even if the write was acknowledged.

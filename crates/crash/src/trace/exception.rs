@@ -1,7 +1,7 @@
 //! Exceptions of Java and Node.js: a message, and indented frames that begin with `at`.
 
 use super::{
-    Fatality, Frame, MAX_HEADER_LINES, Trace, after_last, before, end_of_block, is_exception_type, is_indented,
+    Fatality, Frame, MAX_HEADER_LINES, Trace, after_last, before, column, end_of_block, is_exception_type, is_indented,
     starts_with_any,
 };
 use crate::exit::Exit;
@@ -32,6 +32,9 @@ pub(super) fn parse(lines: &[String], first_frame: usize) -> Option<Trace> {
         Fatality::Never
     };
     let mut trace = Trace::new(start..end, headline, frames, fatality);
+    // Node.js has columns, and Java has none.
+    let own = lines[root_cause..end].iter().find(|line| frame(line).is_some_and(|frame| !frame.is_library));
+    trace.position = own.and_then(|line| column(line));
     // Leave out the package of Java, and the error code of Node.js.
     trace.kind = after_last(before(&trace.kind, " ["), ".").into();
     Some(trace)

@@ -45,7 +45,8 @@ pub(super) fn parse_panic(lines: &[String], start: usize) -> Option<Trace> {
     let (frames, end) = stack(lines, goroutine + 1);
     let is_printed_by_program = lines.get(goroutine + 1).is_some_and(|line| line.starts_with("runtime/debug."));
     let fatality = if is_printed_by_program { Fatality::Never } else { Fatality::Always };
-    Some(Trace::new(start..end, before(&lines[start], " [recovered"), frames, fatality))
+    let trace = Trace::new(start..end, before(&lines[start], " [recovered"), frames, fatality);
+    Some(with_code_offset(trace, &lines[goroutine + 1..end]))
 }
 
 /// A stack that the program has logged after a message of its own, as `net/http` does.
@@ -56,7 +57,21 @@ pub(super) fn parse_recovered(lines: &[String], start: usize) -> Option<Trace> {
     }
     let (frames, end) = stack(lines, goroutine + 1);
     let headline = if lines[start].is_empty() { "panic".into() } else { message_of(&lines[start]) };
-    Some(Trace::new(start..end, &headline, frames, Fatality::Never))
+    Some(with_code_offset(Trace::new(start..end, &headline, frames, Fatality::Never), &lines[goroutine + 1..end]))
+}
+
+/// All nil pointers have the same message, and line numbers move with each edit above them. But a location such as `kv.go:31 +0x1d`
+/// ends with the offset in the code of its function. An inlined function has that of its caller.
+fn with_code_offset(mut trace: Trace, stack: &[String]) -> Trace {
+    if trace.message.contains("runtime error: ") {
+        let panic = stack.iter().rposition(|line| line.starts_with("panic(")).unwrap_or(0);
+        let mut from_own = stack[panic..].iter().skip_while(|line| {
+            line.starts_with("panic(") || is_indented(line) || frame(line).is_none_or(|frame| frame.is_library)
+        });
+        let offset = from_own.find_map(|line| Some(before(line.split_once(" +0x")?.1, " ")));
+        trace.position = offset.map(|offset| format!("+0x{offset}"));
+    }
+    trace
 }
 
 pub(super) fn parse_race(lines: &[String], start: usize) -> Option<Trace> {

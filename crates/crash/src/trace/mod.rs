@@ -19,7 +19,7 @@ use crate::exit::Exit;
 use crate::normalize::{normalize, truncated};
 
 /// One frame would merge all callers of a helper such as `must`. More than two would split a bug by the paths that lead to it.
-const MAX_FRAMES: usize = 2;
+pub(crate) const MAX_FRAMES: usize = 2;
 /// Programs call `abort` through helpers of their own. In Redis, the first two frames are the same for all panics.
 const MAX_ABORT_FRAMES: usize = 4;
 /// Including those that may belong to the C library of a static program: frames without a name, or with a reserved one.
@@ -44,21 +44,27 @@ const PARSERS: [Parser; 10] = [
     go_error::parse,
 ];
 
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Trace {
     /// The indexes of its lines in the log.
     pub(crate) lines: Range<usize>,
     /// Whether it only reports an earlier error of another thread.
     pub(crate) is_consequence: bool,
     /// `panic`, or the type of an exception.
-    kind: String,
+    pub(crate) kind: String,
     /// Not normalized yet.
-    message: String,
+    pub(crate) message: String,
+    /// Where the innermost function of the program was, in a form that edits outside of it don't change: ` (column 9)`.
+    pub(crate) position: Option<String>,
+    /// The source code of the frames, if the program has raised the error itself and the trace quotes that code.
+    pub(crate) source: Option<String>,
     /// The innermost first.
     frames: Vec<Frame>,
     fatality: Fatality,
 }
 
 /// Whether the runtime ends the process after it has printed a trace.
+#[derive(Clone, PartialEq, Eq, Debug)]
 enum Fatality {
     Always,
     /// If it does, then in one of these ways.
@@ -67,6 +73,7 @@ enum Fatality {
     Never,
 }
 
+#[derive(Clone, PartialEq, Eq, Debug)]
 struct Frame {
     function: String,
     /// Whether it is part of the runtime, the standard library or a logger.
@@ -95,7 +102,8 @@ impl Trace {
     /// `headline` is the kind, optionally followed by a colon and a message.
     fn new(lines: Range<usize>, headline: &str, frames: Vec<Frame>, fatality: Fatality) -> Self {
         let (kind, message) = headline.split_once(": ").unwrap_or((headline, ""));
-        Self { lines, is_consequence: false, kind: kind.trim().into(), message: message.into(), frames, fatality }
+        let (kind, message) = (kind.trim().into(), message.into());
+        Self { lines, is_consequence: false, kind, message, position: None, source: None, frames, fatality }
     }
 
     /// Whether the runtime ends a process in this way after such a trace.
@@ -118,7 +126,7 @@ impl Trace {
     }
 
     /// The innermost functions of the program itself, or else of its libraries.
-    fn top_functions(&self) -> Vec<&str> {
+    pub(crate) fn top_functions(&self) -> Vec<&str> {
         let has_own_frames = self.frames.iter().any(|frame| !frame.is_library);
         let frames = self.frames.iter().filter(|frame| !(has_own_frames && frame.is_library));
         let mut functions: Vec<&str> = frames.map(|frame| truncated(&frame.function, MAX_NAME_CHARS)).collect();
@@ -127,16 +135,16 @@ impl Trace {
         functions.truncate(MAX_FRAMES);
         functions
     }
+
+    pub(crate) fn normalized_kind(&self) -> String {
+        // The digits in a type such as `sqlite3.Error` are no values.
+        if is_exception_type(&self.kind) { truncated(&self.kind, MAX_NAME_CHARS).into() } else { normalize(&self.kind) }
+    }
 }
 
 impl fmt::Display for Trace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The digits in a type such as `sqlite3.Error` are no values.
-        if is_exception_type(&self.kind) {
-            f.write_str(truncated(&self.kind, MAX_NAME_CHARS))?;
-        } else {
-            f.write_str(&normalize(&self.kind))?;
-        }
+        f.write_str(&self.normalized_kind())?;
         if !self.message.is_empty() {
             write!(f, ": {}", normalize(&self.message))?;
         }
@@ -157,6 +165,13 @@ pub(crate) fn native_location(functions: &[String], exit: Exit) -> String {
     let length = own_positions.nth(wanted - 1).map_or(functions.len(), |position| position + 1);
     functions.truncate(length.min(MAX_NATIVE_FRAMES));
     functions.join(" < ")
+}
+
+/// The position in a location such as `kv.rs:4:9`. Unlike the line, the column stays if code is added above it.
+fn column(location: &str) -> Option<String> {
+    let mut numbers = location.trim_end_matches([':', ')']).rsplit(':').map(str::parse::<u32>);
+    let column = numbers.next()?.ok()?;
+    numbers.next()?.is_ok().then(|| format!(" (column {column})"))
 }
 
 fn is_exception_type(word: &str) -> bool {

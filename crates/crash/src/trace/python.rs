@@ -1,9 +1,11 @@
 //! Tracebacks and fatal errors of Python.
 
-use super::{Fatality, Frame, Trace, end_of_block, find_nearby, is_indented};
+use super::{Fatality, Frame, Trace, end_of_block, find_nearby, is_indented, starts_with_any};
 use crate::exit::Exit;
+use crate::normalize::truncated;
 
 const HEADER: &str = "Traceback (most recent call last):";
+const MAX_STATEMENT_CHARS: usize = 60;
 const MAX_LINES_AFTER_END: usize = 5;
 /// The outermost frames of a script, and of `python -m`.
 const ENTRY_POINTS: [&str; 2] = ["<module>", "_run_module_as_main"];
@@ -31,6 +33,12 @@ pub(super) fn parse_traceback(lines: &[String], start: usize) -> Option<Trace> {
         let innermost = body.iter().rposition(|line| frame(line).is_some());
         let statement = innermost.and_then(|index| body.get(index + 1));
         trace.message = statement.copied().unwrap_or_default().into();
+    }
+    let own = body.iter().rposition(|line| frame(line).is_some_and(|frame| !frame.is_library));
+    if let Some(statement) = own.and_then(|index| body.get(index + 1)).filter(|line| frame(line).is_none()) {
+        trace.position = Some(format!(" (`{}`)", truncated(statement, MAX_STATEMENT_CHARS)));
+        let is_deliberate = starts_with_any(statement, &["raise ", "assert "]);
+        trace.source = is_deliberate.then(|| body.join("\n"));
     }
     Some(trace)
 }

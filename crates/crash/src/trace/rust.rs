@@ -1,6 +1,8 @@
 //! Panics of Rust, with or without a backtrace.
 
-use super::{Fatality, Frame, Trace, after_last, before, end_of_block, find_nearby, is_indented, starts_with_any};
+use super::{
+    Fatality, Frame, Trace, after_last, before, column, end_of_block, find_nearby, is_indented, starts_with_any,
+};
 use crate::exit::Exit;
 
 const BACKTRACE_HEADER: &str = "stack backtrace:";
@@ -31,6 +33,7 @@ pub(super) fn parse(lines: &[String], start: usize) -> Option<Trace> {
     }
     let mut trace =
         Trace::new(start..end, &format!("panic: {}", message.replace('`', "")), frames, Fatality::With(EXITS));
+    trace.position = column(location);
     trace.is_consequence = CONSEQUENCES.iter().any(|text| message.contains(text));
     Some(trace)
 }

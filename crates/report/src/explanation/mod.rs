@@ -33,14 +33,17 @@ pub struct Explanation {
 }
 
 impl Explanation {
-    /// `None` if the run has no failure with this signature.
+    /// `None` if the run has no failure with this cause or signature.
     #[must_use]
-    pub fn of(verdict: &VerdictFile, history: &History, signature: &Signature) -> Option<Self> {
-        let position = verdict.failures.iter().position(|failure| failure.signature == *signature)?;
-        let headline = verdict.failures[position].description.clone();
+    pub fn of(verdict: &VerdictFile, history: &History, name: &Signature) -> Option<Self> {
+        let position = verdict.failures.iter().position(|failure| failure.is_named(name))?;
+        let failure = &verdict.failures[position];
+        let headline = failure.description.clone();
         // Violations are matched by their descriptions, so this one would get the proof of the earlier failure.
-        let is_ambiguous = verdict.failures[..position].iter().any(|earlier| earlier.description == headline);
-        let Some(anomaly) = verdict.anomaly_of(signature).filter(|_| !is_ambiguous) else {
+        let is_ambiguous = verdict.failures[..position]
+            .iter()
+            .any(|earlier| earlier.description == headline || earlier.signature == failure.signature);
+        let Some(anomaly) = verdict.anomaly_of(name).filter(|_| !is_ambiguous) else {
             return Some(Self { headline, ..Self::default() });
         };
         // Remarks and log lines are about the first violation of the run.

@@ -77,6 +77,9 @@ pub fn terminal_summary(file: &VerdictFile, rounds: &[PlayedRound], options: &Te
     summary.line("");
     for failure in &file.failures {
         summary.copyable("signature", failure.signature.as_str());
+        if let Some(cause) = &failure.cause {
+            summary.copyable("comes from", cause.as_str());
+        }
     }
     summary.copyable("run again", &printable(&file.command));
     for (label, path) in options.paths {

@@ -1,4 +1,4 @@
-//! All failures with the same signature.
+//! All failures with the same cause.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::{KnownFindings, RunRecord};
 
-/// All failures with the same signature. They most likely have the same cause.
+/// All failures with the same cause. If that is not known, they have the same signature.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Finding {
-    /// The property and the kind of anomaly, or the message and the top frames of a crash.
+    /// The property and the kind of anomaly, or the message and the top frames of a crash. It is that of the smallest run.
     pub signature: Signature,
+    /// See [`Failure::cause`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Signature>,
+    /// The signatures with which that cause has shown. Empty without a cause.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub signatures: BTreeSet<Signature>,
     /// What happened in the smallest run, in one sentence.
     pub description: String,
     /// The number of runs with this failure.
@@ -61,10 +67,10 @@ pub struct Rank {
 }
 
 impl Rank {
-    /// The rank of a run with these `failures` for the finding with this signature. Lower is better.
+    /// The rank of a run with these `failures` for the finding with this [identity](Failure::identity). Lower is better.
     #[must_use]
-    pub fn new(signature: &Signature, failures: &[Failure], operations: u64, seed: u64) -> Self {
-        Self { is_secondary: failures.first().is_some_and(|first| first.signature != *signature), operations, seed }
+    pub fn new(identity: &Signature, failures: &[Failure], operations: u64, seed: u64) -> Self {
+        Self { is_secondary: failures.first().is_some_and(|first| first.identity() != identity), operations, seed }
     }
 }
 
@@ -74,7 +80,9 @@ impl Finding {
         Self {
             common_faults: failure.earlier_faults(&run.faults),
             fault_sets: FaultSets::before(&failure, run),
+            signatures: failure.cause.iter().map(|_| failure.signature.clone()).collect(),
             signature: failure.signature,
+            cause: failure.cause,
             description: failure.description,
             runs: 1,
             common_settings: run.settings.clone(),
@@ -83,10 +91,21 @@ impl Finding {
         }
     }
 
-    /// A signature can be known in the runs with some fault, and new in the others. Those are two findings.
+    /// See [`Failure::identity`].
+    #[must_use]
+    pub fn identity(&self) -> &Signature {
+        self.cause.as_ref().unwrap_or(&self.signature)
+    }
+
+    /// The signatures of its failures, the main one first.
+    pub fn all_signatures(&self) -> impl Iterator<Item = &Signature> {
+        std::iter::once(&self.signature).chain(self.signatures.iter().filter(|other| **other != self.signature))
+    }
+
+    /// A cause can be known in the runs with some fault, and new in the others. Those are two findings.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
-        self.signature == other.signature && self.known == other.known
+        self.identity() == other.identity() && self.known == other.known
     }
 
     /// Adds other runs with the [same](Self::is_same) finding.
@@ -95,15 +114,18 @@ impl Finding {
         self.common_faults.retain(|kind| other.common_faults.contains(kind));
         self.common_settings.retain(|setting| other.common_settings.contains(setting));
         if other.rank() < self.rank() {
+            self.signature = other.signature;
+            self.cause = other.cause;
             self.description = other.description;
             self.smallest = other.smallest;
         }
+        self.signatures.extend(other.signatures);
         self.fault_sets.merge(other.fault_sets);
     }
 
     fn rank(&self) -> Rank {
         let run = &self.smallest;
-        Rank::new(&self.signature, &run.failures, run.operations.total, run.seed)
+        Rank::new(self.identity(), &run.failures, run.operations.total, run.seed)
     }
 
     /// What its runs have in common, for people: `faults power; appendfsync=no, nodes=1`.

@@ -19,10 +19,10 @@ pub struct FindingId(String);
 pub struct InvalidFindingId(String);
 
 impl FindingId {
-    /// `system` is the name in its description, without a version.
+    /// `system` is the name in its description, without a version. `identity` is the cause of a failure, or else its signature.
     #[must_use]
-    pub fn new(system: &str, signature: &Signature) -> Self {
-        let checksum = crc32fast::hash(format!("{system}\n{signature}").as_bytes());
+    pub fn new(system: &str, identity: &Signature) -> Self {
+        let checksum = crc32fast::hash(format!("{system}\n{identity}").as_bytes());
         let mut digits = format!("{checksum:08x}");
         digits.truncate(DIGITS);
         Self(digits)

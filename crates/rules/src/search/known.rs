@@ -7,7 +7,7 @@ use rashomon_verdict::{Failure, Signature};
 use serde::{Deserialize, Serialize};
 use wildmatch::WildMatchPattern;
 
-use crate::{FindingId, RunRecord};
+use crate::{Finding, FindingId, RunRecord};
 
 /// Only `*` is special. Signatures have question marks, but no control characters.
 type Pattern = WildMatchPattern<'*', '\0'>;
@@ -29,8 +29,11 @@ pub struct KnownFinding {
     /// The ids of a finding and of its symptoms.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ids: Vec<FindingId>,
-    /// Instead of ids: a whole signature, in which `*` stands for any text. Otherwise it is empty.
+    /// Instead of ids: a whole signature or cause, in which `*` stands for any text. Otherwise it is empty.
     pub signature: String,
+    /// Whether a signature, or the id of one, only stands for failures without a cause. Otherwise it also covers those with one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exact: bool,
     /// The fault kinds that the bug needs. If one of them did not precede a failure, that is a new finding.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub faults: BTreeSet<String>,
@@ -42,13 +45,38 @@ pub struct KnownFinding {
 }
 
 impl KnownFinding {
-    /// Whether this block is about the failure with this id and this signature.
+    /// Whether this block is about one of the failures of a finding of this system, whatever its faults are.
     #[must_use]
-    pub fn matches(&self, id: &FindingId, signature: &Signature) -> bool {
-        if self.ids.is_empty() {
-            return Pattern::new(&self.signature).matches(signature.as_str());
+    pub fn is_about(&self, system: &str, finding: &Finding) -> bool {
+        finding.all_signatures().any(|signature| self.matches(system, signature, finding.cause.as_ref()))
+    }
+
+    fn matches(&self, system: &str, signature: &Signature, cause: Option<&Signature>) -> bool {
+        match cause {
+            Some(cause) => self.names(system, cause) || (!self.exact && self.names(system, signature)),
+            None => self.names(system, signature),
         }
-        self.ids.contains(id)
+    }
+
+    /// Whether it was written for this very failure, or its author has chosen to cover many with `*`.
+    fn is_meant_for(&self, system: &str, signature: &Signature, cause: Option<&Signature>) -> bool {
+        let is_precise = match cause {
+            Some(cause) => self.names(system, cause),
+            None => self.exact || !signature.has_optional_cause(),
+        };
+        self.matches(system, signature, cause) && (is_precise || self.has_wildcard(signature))
+    }
+
+    /// A signature may have a `*` of its own, as in `*p != NULL`.
+    fn has_wildcard(&self, signature: &Signature) -> bool {
+        self.signature.contains('*') && self.signature != signature.as_str()
+    }
+
+    fn names(&self, system: &str, name: &Signature) -> bool {
+        if self.ids.is_empty() {
+            return Pattern::new(&self.signature).matches(name.as_str());
+        }
+        self.ids.contains(&FindingId::new(system, name))
     }
 
     /// Its signature, or its first id.
@@ -77,16 +105,36 @@ impl KnownFindings {
 
     /// The link of the first block that matches a failure before which these fault kinds took effect.
     #[must_use]
-    pub fn link(&self, signature: &Signature, faults: &BTreeSet<String>) -> Option<&str> {
-        let id = FindingId::new(&self.system, signature);
-        let applies = |known: &&KnownFinding| known.faults.is_subset(faults) && known.matches(&id, signature);
+    pub fn link(&self, signature: &Signature, cause: Option<&Signature>, faults: &BTreeSet<String>) -> Option<&str> {
+        let applies =
+            |known: &&KnownFinding| known.faults.is_subset(faults) && known.matches(&self.system, signature, cause);
         Some(&self.blocks.iter().find(applies)?.link)
     }
 
     /// The same for a failure of this run.
     #[must_use]
     pub fn link_in(&self, failure: &Failure, run: &RunRecord) -> Option<&str> {
-        self.link(&failure.signature, &failure.earlier_faults(&run.faults))
+        self.link(&failure.signature, failure.cause.as_ref(), &failure.earlier_faults(&run.faults))
+    }
+
+    /// The signature by which alone a finding is known, if one of the `others` has it, too, but another cause. Nobody can tell then
+    /// which of them the block was written for.
+    #[must_use]
+    pub fn ambiguous_signature<'a>(&self, finding: &'a Finding, others: &[&Finding]) -> Option<&'a Signature> {
+        finding.known.as_ref()?;
+        finding.all_signatures().find(|signature| {
+            let is_meant = |known: &KnownFinding| known.is_meant_for(&self.system, signature, finding.cause.as_ref());
+            let shares_it = |other: &&Finding| {
+                other.identity() != finding.identity() && other.all_signatures().any(|own| own == *signature)
+            };
+            !self.blocks.iter().any(is_meant) && others.iter().any(shares_it)
+        })
+    }
+
+    /// Why a search with such a signature is unknown.
+    #[must_use]
+    pub fn explain_ambiguous(signature: &Signature) -> String {
+        format!("the known signature \"{signature}\" covers several causes: replace its block with one for each cause")
     }
 
     /// Whether the run has a failure that is not known.

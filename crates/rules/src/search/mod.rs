@@ -37,7 +37,7 @@ use unchecked_faults::RunsByFault;
 pub struct SearchSummary {
     /// The runs by result. The caller sets `not_run`.
     pub runs: RunCounts,
-    /// One entry for each signature, the most frequent first.
+    /// One entry for each cause, the most frequent first.
     pub findings: Vec<Finding>,
     /// The operations of all runs.
     pub operations: OutcomeCounts,
@@ -168,15 +168,23 @@ impl SearchSummary {
     fn add_invalid(&mut self, run: &RunRecord) {
         self.runs.invalid += 1;
         self.has_uncounted_losses |= run.lost_writes.is_none();
+        // One cause may break several checks of a run, which still counts once.
+        let mut of_run: Vec<Finding> = Vec::new();
         for failure in run.violations() {
             let finding = Finding::of_run(failure, run, &self.known);
+            match of_run.iter_mut().find(|other| other.is_same(&finding)) {
+                Some(same) => same.merge(Finding { runs: 0, ..finding }),
+                None => of_run.push(finding),
+            }
+        }
+        for finding in of_run {
             match self.findings.iter_mut().find(|other| other.is_same(&finding)) {
                 Some(same) => same.merge(finding),
                 None => self.findings.push(finding),
             }
         }
         self.findings
-            .sort_by(|a, b| (Reverse(a.runs), &a.signature, &a.known).cmp(&(Reverse(b.runs), &b.signature, &b.known)));
+            .sort_by(|a, b| (Reverse(a.runs), a.identity(), &a.known).cmp(&(Reverse(b.runs), b.identity(), &b.known)));
     }
 
     fn add_activity(&mut self, run: &RunRecord) {
@@ -232,6 +240,10 @@ impl SearchSummary {
         if runs.unknown > 0 {
             return Some(self.unknown.text.clone());
         }
+        let findings = Vec::from_iter(&self.findings);
+        if let Some(signature) = findings.iter().find_map(|it| self.known.ambiguous_signature(it, &findings)) {
+            return Some(KnownFindings::explain_ambiguous(signature));
+        }
         if let Some((kind, Occurrences { seed, text, .. })) = self.trust_problems.first_key_value() {
             return Some(format!("besides its failures, seed {seed} had this problem: {kind}: {text}"));
         }
@@ -266,7 +278,7 @@ impl SearchSummary {
     /// A known finding can also name an assertion that is never met.
     fn is_set_aside(&self, goal: &Goal) -> bool {
         let GoalId::Property(property) = &goal.id else { return false };
-        property.kind.is_for_search() && self.known.link(&property.signature(), &[].into()).is_some()
+        property.kind.is_for_search() && self.known.link(&property.signature(), None, &[].into()).is_some()
     }
 
     fn explain_missed(&self, goal: &Goal) -> String {

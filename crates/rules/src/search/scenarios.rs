@@ -16,7 +16,7 @@ pub struct ScenarioTotals {
     pub invalid: u64,
     /// Their real time. A run in virtual time keeps one core busy, so this is about its CPU time unless the machine is overloaded.
     pub seconds: f64,
-    /// The signatures of their failures.
+    /// The cause of each of their failures, or else its signature.
     pub findings: BTreeSet<Signature>,
 }
 
@@ -25,6 +25,6 @@ impl ScenarioTotals {
         self.runs += 1;
         self.invalid += u64::from(run.outcome == RunStatus::Invalid);
         self.seconds += run.seconds;
-        self.findings.extend(run.violations().into_iter().map(|failure| failure.signature));
+        self.findings.extend(run.violations().iter().map(|failure| failure.identity().clone()));
     }
 }

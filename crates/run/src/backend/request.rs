@@ -37,7 +37,7 @@ pub struct RunRequest {
     pub records_messages: bool,
     /// What earlier runs have reached. If set, a run in virtual time measures what it adds. That does not change the run.
     pub coverage: Option<Arc<Coverage>>,
-    /// The failures of earlier runs of the search. Those have shown that our breakpoints are not the cause.
+    /// The [identities](rashomon_verdict::Failure::identity) of the failures of earlier runs of the search. Those have shown that our breakpoints are not the cause.
     pub earlier_failures: Vec<Signature>,
     /// When the time of the search is up.
     pub deadline: Option<Deadline>,

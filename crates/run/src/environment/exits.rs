@@ -27,7 +27,11 @@ impl Exits {
             // When one process has crashed, its parent and its workers mostly exit, too.
             let is_consequence = !is_first && !exit.crash.has_trace;
             let of_node = || self.distinct.iter().filter(|earlier| earlier.node == exit.node);
-            let is_repeated = of_node().any(|earlier| earlier.crash.cause == exit.crash.cause);
+            // A parent finds the trace of its child in the log, but has a stack of its own.
+            let has_same_place =
+                |earlier: &UnexpectedExit| !is_first || earlier.crash.fingerprint == exit.crash.fingerprint;
+            let is_repeated =
+                of_node().any(|earlier| earlier.crash.cause == exit.crash.cause && has_same_place(earlier));
             if !is_consequence && !is_repeated && of_node().count() < MAX_EXITS_PER_NODE {
                 self.distinct.push(exit);
             }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::clients::Stop;
 use futures_util::future::join_all;
 use rashomon_core::Time;
-use rashomon_crash::normalize;
+use rashomon_crash::{normalize, normalize_with_counts};
 use rashomon_history::{Recorder, shortened};
 use rashomon_plan::{CheckResult, Invariant};
 use rashomon_rules::liveness::LATE_SUFFIX;
@@ -253,7 +253,7 @@ impl Violations {
         let Invariant { name, method, .. } = invariant;
         let Self { descriptions, when, at, late_s } = self;
         let advice = late_s.map(|seconds| format!("; but it did hold after {seconds} s, which is later than within_s"));
-        let signatures = Vec::from_iter(descriptions.iter().map(|description| self.signature(invariant, description)));
+        let signatures = Vec::from_iter(descriptions.iter().map(|description| self.names(invariant, description)));
         // A frequent message must not push a rare one off the list.
         let mut listed_signatures = BTreeSet::new();
         let (mut listed, repeated): (Vec<_>, Vec<_>) =
@@ -268,16 +268,22 @@ impl Violations {
             (violation + advice.as_deref().unwrap_or_default(), explanation)
         };
         let result = CheckResult::of_violated_invariant(name, method, listed.iter().map(finding).collect())?;
-        let mut result = result.with_signatures(listed.iter().map(|index| signatures[*index].clone()));
+        let mut result = result.with_causes(listed.iter().map(|index| signatures[*index].clone()));
         for failure in &mut result.failures {
             failure.at_ns = Some(*at);
         }
         Some(result)
     }
 
-    fn signature(&self, invariant: &Invariant, description: &str) -> Signature {
-        let message = if invariant.has_own_messages { format!(": {}", normalize(description)) } else { String::new() };
-        let suffix = if self.late_s.is_some() { LATE_SUFFIX } else { "" };
-        Signature::new(format!("invariant {}{message}{suffix}", invariant.name))
+    /// The signature, and the cause if the message has a count.
+    fn names(&self, invariant: &Invariant, description: &str) -> (Signature, Option<Signature>) {
+        let name = |message: String| {
+            let message = if invariant.has_own_messages { format!(": {message}") } else { String::new() };
+            let suffix = if self.late_s.is_some() { LATE_SUFFIX } else { "" };
+            Signature::new(format!("invariant {}{message}{suffix}", invariant.name))
+        };
+        let signature = name(normalize(description));
+        let cause = Some(name(normalize_with_counts(description))).filter(|cause| *cause != signature);
+        (signature, cause)
     }
 }

@@ -13,7 +13,7 @@ use rashomon_nemesis::QUIET_PERIOD;
 use rashomon_plan::{FinishedRun, Observations, Plan};
 use rashomon_rules::RunVerdict;
 use rashomon_supervisor::Overrun;
-use rashomon_verdict::{Remark, VerdictFile};
+use rashomon_verdict::{Anomaly, Remark, Signature, VerdictFile};
 use serde::{Deserialize, Serialize};
 
 use super::budget::add_overrun;
@@ -45,6 +45,8 @@ pub(crate) struct ObservedRun {
     pub(crate) run: FinishedRun,
     /// The contents of `verdict.json`.
     pub(crate) verdict: VerdictFile,
+    /// See [`RunVerdict::missing_writes`].
+    pub(crate) missing_writes: Vec<(Signature, Anomaly)>,
     /// Details of the environment, for the report.
     pub(crate) rows: Vec<(String, String)>,
     /// When the nodes wrote which part of their logs.
@@ -74,7 +76,9 @@ impl UncheckedRun {
             history => history.context("reading back what was recorded")?,
         };
         let run = FinishedRun { observed: self.observed, streamed, ..FinishedRun::new(plan.clone(), history) };
-        let mut verdict = RunVerdict::of(&run).context("checking the history")?.explain(&run, started_at);
+        let verdict = RunVerdict::of(&run).context("checking the history")?;
+        let missing_writes = verdict.missing_writes();
+        let mut verdict = verdict.explain(&run, started_at);
         verdict.statistics.curves = self.long_run.curves;
         let stopped = run.observed.stopped_at.map(|time| Remark {
             title: "the run ended early".into(),
@@ -89,6 +93,7 @@ impl UncheckedRun {
         Ok(ObservedRun {
             run,
             verdict,
+            missing_writes,
             rows: self.rows,
             logs: self.logs,
             events: Events::default(),

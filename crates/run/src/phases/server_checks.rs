@@ -92,11 +92,11 @@ pub(super) fn check_crashes(
     let crashes: Vec<(String, String)> = exits.iter().filter(is_crash).map(|exit| describe(plan, exit)).collect();
     let result =
         CheckResult::of_findings("crash", "exit status of the processes of each node", KnownKind::CRASH, crashes)?;
-    let causes = exits.iter().filter(is_crash).map(|exit| exit.crash.cause.as_str());
+    let causes = exits.iter().filter(is_crash).map(|exit| signatures::of_crash(&exit.crash));
     let in_history = clock_of_history(recorder);
     let times = exits.iter().filter(is_crash).map(|exit| Some(in_history(exit.at)));
     let nodes = exits.iter().filter(is_crash).map(|exit| exit.node);
-    Some(result.with_times(times).with_nodes(nodes).with_signatures(causes.map(signatures::of_crash)))
+    Some(result.with_times(times).with_nodes(nodes).with_causes(causes))
 }
 
 /// What to do if the node may be a job that has finished, and not a server.
@@ -193,7 +193,7 @@ pub(super) fn check_logs(
     }
     let result =
         CheckResult::of_findings("log", "search for the texts of fail_on_log", KnownKind::ERROR_IN_LOG, findings)?;
-    Some(result.with_times(times).with_nodes(nodes).with_signatures(all_signatures))
+    Some(result.with_times(times).with_nodes(nodes).with_causes(all_signatures))
 }
 
 /// The result of the check `stored data`, if the system has one. Nodes that had a damaged file are left out.

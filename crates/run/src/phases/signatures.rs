@@ -1,4 +1,4 @@
-//! The signatures of crashes and of errors in logs. One bug gets one signature, however many checks notice it.
+//! The signatures and the causes of crashes and of errors in logs. One bug gets one signature, however many checks notice it.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -15,25 +15,33 @@ const MAX_TRACE_BYTES: u64 = 32 << 10;
 /// How many errors of one log are compared by their frames. Later ones are only compared by their first line.
 const MAX_COMPARED_TRACES: usize = 1000;
 
-pub(super) fn of_crash(cause: &str) -> Signature {
-    Signature::new(format!("{}: {cause}", KnownKind::CRASH))
+/// A signature, and the [cause](rashomon_verdict::Failure::cause) if it is known.
+type Names = (Signature, Option<Signature>);
+
+pub(super) fn of_crash(crash: &Crash) -> Names {
+    of_error(&crash.cause, crash.fingerprint.as_deref())
+}
+
+fn of_error(error: &str, fingerprint: Option<&str>) -> Names {
+    let as_crash = |text| Signature::new(format!("{}: {text}", KnownKind::CRASH));
+    (as_crash(error), fingerprint.map(as_crash))
 }
 
 /// One signature for each match in the log of a node. `crashes` are those of this node.
-pub(super) fn of_log_matches(log: &Path, matches: &[LogMatch], crashes: &[&Crash]) -> Vec<Signature> {
-    let mut signatures: Vec<Signature> = Vec::new();
+pub(super) fn of_log_matches(log: &Path, matches: &[LogMatch], crashes: &[&Crash]) -> Vec<Names> {
+    let mut signatures: Vec<Names> = Vec::new();
     for found in matches {
         let text = read_from(log, found.offset).unwrap_or_else(|_| found.text.clone());
         let line = text.lines().next().unwrap_or_default();
         if let Some(crash) = crashes.iter().find(|crash| crash.includes(line)) {
-            signatures.push(of_crash(&crash.cause));
+            signatures.push(of_crash(crash));
             continue;
         }
         signatures.push(match (LoggedError::at_start_of(&text), signatures.last()) {
             (LoggedError::Trace { is_consequence: true, .. }, Some(origin)) => origin.clone(),
             // Whether the process exits after a panic may depend on the thread, or on a kill that comes first.
-            (LoggedError::Trace { cause, .. }, _) => of_crash(&cause),
-            (LoggedError::Message(message), _) => Signature::new(format!("log: {message}")),
+            (LoggedError::Trace { cause, fingerprint, .. }, _) => of_error(&cause, fingerprint.as_deref()),
+            (LoggedError::Message(message), _) => (Signature::new(format!("log: {message}")), None),
         });
     }
     signatures
@@ -49,7 +57,7 @@ pub(super) fn new_traces(log: &Path) -> impl FnMut(&LogMatch) -> bool {
             return false;
         }
         match LoggedError::at_start_of(&read_from(log, found.offset).unwrap_or_default()) {
-            LoggedError::Trace { cause, .. } => causes.insert(cause),
+            LoggedError::Trace { cause, fingerprint, .. } => causes.insert((cause, fingerprint)),
             LoggedError::Message(_) => false,
         }
     }

@@ -15,6 +15,7 @@ mod handover;
 mod holds;
 mod initial_data;
 mod interleaving;
+mod losses;
 mod machine;
 mod messages;
 mod missed_places;
@@ -34,6 +35,7 @@ use jiff::Timestamp;
 use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
 use rashomon_core::{HoldSites, NodeId, RejectedCall, Time};
+use rashomon_events::{Events, Kind};
 use rashomon_nemesis::Event;
 use rashomon_plan::{ClockStart, Plan};
 use rashomon_supervisor::{Ending, HeldThread, HostId, Options, Report, RunHash, SiteCounts, Trace};
@@ -207,7 +209,15 @@ fn simulate_from(
     observations.unwritten_history.insert_str(0, &output.unwritten_history);
     observe_children(folder.path(), false);
     let mut checked = observations.check(plan, folder, started_at)?;
-    checked.events = events::prepared(events, &holds);
+    // The events of files alone only serve to find the cause of a loss.
+    let is_needed = options.keeps_details || !checked.missing_writes.is_empty();
+    checked.events = events::prepared(if is_needed { events } else { Events::default() }, &holds);
+    losses::add_causes(&mut checked);
+    if !options.keeps_details {
+        checked.events.list.retain(|event| event.kind() == Kind::Hold);
+        checked.events.omissions.clear();
+    }
+    blocked_threads::add_causes(&report.blocked, &mut checked);
     checked.rows.push(("virtual time".into(), ended_at.to_string()));
     checked.rows.extend(rejected_names.map(|calls| ("rejected system calls".into(), calls)));
     // Models are programs, too.
@@ -364,6 +374,7 @@ fn supervisor_job(
             may_wind_down: options.wind_down_at.is_some(),
             spin_loops,
             records_events: options.keeps_details,
+            records_files: matches!(task, Task::Test) && losses::needs_files(plan),
             counted_hosts: hosts_with_aimed_faults(plan),
             max_holds: options.max_holds,
             has_holds: !hold_sites.is_empty(),

@@ -115,7 +115,7 @@ fn is_only_too_expensive(run: &VirtualRun) -> bool {
 
 fn only_repeats(run: &VirtualRun, earlier_failures: &[Signature]) -> bool {
     let failures = &run.checked.verdict.failures;
-    !failures.is_empty() && failures.iter().all(|failure| earlier_failures.contains(&failure.signature))
+    !failures.is_empty() && failures.iter().all(|failure| earlier_failures.contains(failure.identity()))
 }
 
 fn has_outage(run: &VirtualRun) -> bool {

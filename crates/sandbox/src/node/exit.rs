@@ -24,9 +24,10 @@ use rashomon_crash::{
     Crash, Defect, last_exception_of_forking_server, mentions_closed_connection, mentions_io_error,
     mentions_unreachable_peer, quotes_io_error,
 };
-use rashomon_supervisor::Exit;
+use rashomon_supervisor::{CrashPlace, Exit};
 
 use super::background::BackgroundProcess;
+use super::crash_place::with_place;
 use super::{Node, NodeCommand, NodeDisk, Shared, last_lines, read_end, start_mark};
 use crate::Cause;
 use crate::excuses::{ExitFacts, Replacement};
@@ -170,7 +171,7 @@ impl Shared {
             self.lock().server_failed_at = Some(Instant::now());
         }
         let facts = ExitFacts { has_served, replacement, ..self.facts_of_process(exit) };
-        self.excuse_or_report(&facts, (!is_first).then_some(exit.name.as_str()), status, &exit.crash_frames);
+        self.excuse_or_report(&facts, (!is_first).then_some(exit.name.as_str()), status, &exit.crash_place);
         if is_restarted {
             let description = format!("process {} was restarted, as `restart` says", exit.name);
             self.excuses.record(NodeEventKind::Restart, self.node, &description);
@@ -193,7 +194,7 @@ impl Shared {
 
     /// All processes have ended, and none of them explains that.
     pub(super) fn check_end(&self, first_status: ExitStatus) {
-        self.excuse_or_report(&self.facts_of_node(first_status), None, first_status, &[]);
+        self.excuse_or_report(&self.facts_of_node(first_status), None, first_status, &CrashPlace::default());
     }
 
     /// Without a tracer, only the log shows that our init has restarted a process, and not when.
@@ -317,14 +318,14 @@ impl Shared {
         self.disk.get().map_or(0, NodeDisk::affected_requests)
     }
 
-    fn excuse_or_report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, frames: &[String]) {
+    fn excuse_or_report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, place: &CrashPlace) {
         let excuse = self.excuses.find(facts);
         // Otherwise two processes that keep exiting would excuse each other.
         if excuse.is_none() || facts.replacement.is_none() {
             self.excuses.set(self.node, Cause::Exited, true);
             self.excuses.set(self.node, Cause::Exited, false);
         }
-        let Some(excuse) = excuse else { return self.report(facts, process, status, frames) };
+        let Some(excuse) = excuse else { return self.report(facts, process, status, place) };
 
         // A new process would find the same damaged file.
         let needs_restart = facts.replacement.is_none() || excuse.cause == Cause::DamagedFile;
@@ -367,14 +368,14 @@ impl Shared {
         log.split_off(log[..last_line].rfind(RestartRule::LOG_MARK).unwrap_or(0))
     }
 
-    fn report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, frames: &[String]) {
+    fn report(&self, facts: &ExitFacts, process: Option<&str>, status: ExitStatus, place: &CrashPlace) {
         let is_machine_full = self.space.was_just_full(&self.writable_folders());
         let at = Instant::now();
         self.lock().server_failed_at = Some(at);
         let incarnation = self.lock().number;
         let log = self.log_path();
         let last_lines = last_lines(&log);
-        let crash = self.logged_crash(status).with_native_frames(frames, status.into());
+        let crash = with_place(self.logged_crash(status), place);
         let process = process.map(Into::into);
         let may_have_given_up =
             facts.defect.is_none() && facts.replacement.is_none() && (facts.has_io_error || !facts.has_served);

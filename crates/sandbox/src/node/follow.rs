@@ -80,7 +80,7 @@ impl Shared {
                     if !self.is_exit_expected.load(Ordering::SeqCst) {
                         listeners.complete(&mut exit);
                     }
-                    share_crash_frames(&mut exit, &mut last_crash);
+                    share_crash_place(&mut exit, &mut last_crash);
                     is_handled |= self.check_exit(&exit, tracer.first, command);
                 }
             });
@@ -99,17 +99,19 @@ impl Shared {
     }
 }
 
-/// A wrapper such as a shell passes on the signal of its child. That is one crash, so both get the frames of the child.
-fn share_crash_frames(exit: &mut Exit, last_crash: &mut Option<Exit>) {
+/// A wrapper such as a shell passes on the status of its child. That is one crash, so both get the place of the child.
+fn share_crash_place(exit: &mut Exit, last_crash: &mut Option<Exit>) {
     let code = |exit: &Exit| exit_code(ExitStatus::from_raw(exit.status));
+    let has_functions = |exit: &Exit| !exit.crash_place.functions().is_empty();
     // A server that forks may crash by itself, long after one of its children.
-    let may_be_wrapper = !exit.has_accepted || exit.crash_frames.is_empty();
+    let may_wrap = |child: &Exit| (!has_functions(exit) && has_functions(child)) || !exit.has_accepted;
     if let Some(child) =
-        last_crash.take_if(|child| may_be_wrapper && child.parent == exit.process && code(child) == code(exit))
+        last_crash.take_if(|child| may_wrap(child) && child.parent == exit.process && code(child) == code(exit))
     {
-        exit.crash_frames = child.crash_frames;
+        exit.crash_place = child.crash_place;
     }
-    if !exit.crash_frames.is_empty() {
+    // A script may run further commands before it passes on the status of its server.
+    if has_functions(exit) || (exit.status != 0 && !last_crash.as_ref().is_some_and(has_functions)) {
         *last_crash = Some(exit.clone());
     }
 }

@@ -1,6 +1,7 @@
 //! One node: the processes in a network namespace, their log and their data.
 
 mod background;
+mod crash_place;
 mod disk;
 mod exit;
 mod files;

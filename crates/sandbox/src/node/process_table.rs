@@ -96,9 +96,7 @@ impl ProcessTable {
     pub(super) fn note_exit(&mut self, thread: Pid, code: u8) {
         let Some(process) = self.threads.get(&thread).and_then(|id| self.processes.get_mut(id)) else { return };
         process.fatal_trap.note_exit(thread);
-        if process.has_accepted {
-            process.crash_site.note_exit(thread, code);
-        }
+        process.crash_site.note_exit(thread, code, process.has_accepted);
     }
 
     /// Removes a thread that has ended with this status of waitpid(2). Returns an exit if that is the end of its process.
@@ -109,9 +107,9 @@ impl ProcessTable {
         let was_killed = ExitStatus::from_raw(status).signal() == Some(SIGKILL);
         let status = crash_site.pending_status().filter(|_| was_killed).unwrap_or(status);
         let age = started_at.elapsed();
-        let crash_frames = crash_site.frames(status);
+        let crash_place = crash_site.place(status, has_accepted);
         let mut exit =
-            Exit { process: thread.as_raw(), status, has_accepted, origin, age, crash_frames, ..Exit::default() };
+            Exit { process: thread.as_raw(), status, has_accepted, origin, age, crash_place, ..Exit::default() };
         exit.trap = fatal_trap.signal(status);
         if let Some(ThreadStatus { name, parent, .. }) = identity {
             exit.name = name;

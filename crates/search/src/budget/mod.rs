@@ -14,7 +14,7 @@ use rashomon_plan::Plan;
 use rashomon_verdict::GoalId;
 
 use crate::scenarios::RACES;
-use crate::{RunRecord, RunStatus};
+use crate::{KnownFindings, RunRecord, RunStatus};
 use pairs::{Configuration, PairCoverage};
 use risks::{Feature, Risks};
 use shares::{RunClass, TimeShares};
@@ -140,7 +140,7 @@ impl Budget {
         !Rng::stream(seed, "swarm: trigger").per_mille(MIN_RUN_PER_MILLE.max(run_per_mille as u32))
     }
 
-    pub(crate) fn observe(&mut self, run: &RunRecord) {
+    pub(crate) fn observe(&mut self, run: &RunRecord, known: &KnownFindings) {
         let Some(plan) = self.in_progress.remove(&run.seed) else { return };
         for goal in &run.goals {
             if let GoalId::FileSite(site) = &goal.id {
@@ -154,7 +154,9 @@ impl Budget {
             return;
         }
         self.shares.end_run(&plan.class(), run.seconds);
-        let findings = run.violations().into_iter().map(|failure| failure.signature).collect();
+        // The search may still pass, and the faults of a known finding are the likeliest to show another bug.
+        let new = run.violations().into_iter().filter(|failure| known.link_in(failure, run).is_none());
+        let findings = new.map(|failure| failure.identity().clone()).collect();
         self.risks.add_run(plan.triggers, findings);
     }
 }

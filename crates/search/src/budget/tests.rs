@@ -34,6 +34,15 @@ fn plan(seed: u64) -> PlanFeatures {
 
 /// Returns the seeds that have run. `result` returns the status and the seconds of a seed.
 fn search(threads: usize, needed: &[FaultKind], result: impl Fn(u64) -> (RunStatus, f64)) -> Vec<u64> {
+    search_with(&KnownFindings::default(), threads, needed, result)
+}
+
+fn search_with(
+    known: &KnownFindings,
+    threads: usize,
+    needed: &[FaultKind],
+    result: impl Fn(u64) -> (RunStatus, f64),
+) -> Vec<u64> {
     let needed = needed.iter().copied().collect();
     let mut budget = Budget::default();
     let mut in_progress = VecDeque::new();
@@ -45,7 +54,7 @@ fn search(threads: usize, needed: &[FaultKind], result: impl Fn(u64) -> (RunStat
             admitted.push(seed);
         }
         if in_progress.len() == threads {
-            budget.observe(&in_progress.pop_front().unwrap());
+            budget.observe(&in_progress.pop_front().unwrap(), known);
         }
     }
     admitted
@@ -94,7 +103,7 @@ fn a_workload_with_a_frequent_finding_keeps_its_runs() {
         plan.triggers.insert(Feature::Workload(if has_watches(seed) { "watch" } else { "set" }.into()));
         if budget.admit(seed, plan, &BTreeSet::new()) {
             let (outcome, seconds) = failing_if(has_watches)(seed);
-            budget.observe(&RunRecord { seed, outcome, seconds, ..RunRecord::default() });
+            budget.observe(&RunRecord { seed, outcome, seconds, ..RunRecord::default() }, &KnownFindings::default());
             admitted.push(seed);
         }
     }
@@ -150,7 +159,10 @@ fn a_cluster_gets_more_time_for_each_seed_than_a_single_node() {
     for seed in 0..SEEDS {
         let servers = if seed.is_multiple_of(2) { 1 } else { 3 };
         if budget.admit(seed, PlanFeatures { servers, ..plan(1) }, &BTreeSet::new()) {
-            budget.observe(&RunRecord { seed, seconds: 1.0, outcome: RunStatus::Valid, ..RunRecord::default() });
+            budget.observe(
+                &RunRecord { seed, seconds: 1.0, outcome: RunStatus::Valid, ..RunRecord::default() },
+                &KnownFindings::default(),
+            );
             *seconds_by_servers.entry(servers).or_default() += 1.0;
         }
     }
@@ -166,7 +178,7 @@ fn a_burst_waits_until_the_search_has_sent_more_requests() {
     assert!(budget.admit(1, plan(1), &BTreeSet::new()));
     let mut run = RunRecord { seed: 1, outcome: RunStatus::Valid, ..RunRecord::default() };
     run.operations.total = 2_000;
-    budget.observe(&run);
+    budget.observe(&run, &KnownFindings::default());
     assert!(budget.admit(2, burst, &BTreeSet::new()));
 }
 
@@ -176,7 +188,10 @@ fn optional_aging_waits() {
     let mut budget = Budget::default();
     assert!(budget.admit(0, plan(1), &BTreeSet::new()));
     assert!(!budget.admit(1, aged.clone(), &BTreeSet::new()));
-    budget.observe(&RunRecord { seconds: SECONDS_BEFORE_AGING, outcome: RunStatus::Valid, ..RunRecord::default() });
+    budget.observe(
+        &RunRecord { seconds: SECONDS_BEFORE_AGING, outcome: RunStatus::Valid, ..RunRecord::default() },
+        &KnownFindings::default(),
+    );
     assert!(budget.admit(2, aged, &BTreeSet::new()));
 }
 
@@ -192,13 +207,10 @@ fn crashes_of_a_single_server_get_a_boost_if_it_has_many_sites_but_keep_their_sh
         for seed in 0..SEEDS {
             if budget.admit(seed, if is_single(seed) { single.clone() } else { plan(0) }, &BTreeSet::new()) {
                 let goals = (0..sites).map(goal).collect();
-                budget.observe(&RunRecord {
-                    seed,
-                    seconds: 3.0,
-                    outcome: RunStatus::Valid,
-                    goals,
-                    ..RunRecord::default()
-                });
+                budget.observe(
+                    &RunRecord { seed, seconds: 3.0, outcome: RunStatus::Valid, goals, ..RunRecord::default() },
+                    &KnownFindings::default(),
+                );
                 admitted.push(seed);
             }
         }
@@ -243,7 +255,10 @@ fn the_main_scenario_runs_first_and_the_rare_ones_follow() {
     let mut admitted = Vec::new();
     for seed in 0..SEEDS {
         if budget.admit(seed, plan_of(seed), &BTreeSet::new()) {
-            budget.observe(&RunRecord { seed, seconds: 1.0, outcome: RunStatus::Valid, ..RunRecord::default() });
+            budget.observe(
+                &RunRecord { seed, seconds: 1.0, outcome: RunStatus::Valid, ..RunRecord::default() },
+                &KnownFindings::default(),
+            );
             admitted.push(seed);
         }
     }
@@ -251,4 +266,13 @@ fn the_main_scenario_runs_first_and_the_rare_ones_follow() {
     assert_eq!(names(4), ["main".to_owned()].into(), "{admitted:?}");
     assert_eq!(names(20).len(), 7, "{admitted:?}");
     assert!(admitted.windows(2).all(|pair| pair[1] - pair[0] <= 2 * PERIOD), "{admitted:?}");
+}
+
+#[test]
+fn a_known_finding_skips_no_seed() {
+    let block = crate::KnownFinding { signature: "violation".into(), link: "7".into(), ..Default::default() };
+    let fails_with_power = |seed| (if has_power(seed) { RunStatus::Invalid } else { RunStatus::Valid }, 1.0);
+    let without_failures = search(1, &[], |_| (RunStatus::Valid, 1.0));
+    assert_eq!(search_with(&KnownFindings::new(vec![block]), 1, &[], fails_with_power), without_failures);
+    assert_ne!(search(1, &[], fails_with_power), without_failures);
 }

@@ -200,7 +200,7 @@ impl Experiment<'_> {
         // A further kind of failure may be the same bug in another form, or may hide it.
         let is_unrelated =
             |signature: &Signature| *signature != self.shrunk.signature && has_failure(&self.run.verdict, signature);
-        let mut signatures = run.verdict.failures.iter().map(|failure| &failure.signature);
+        let mut signatures = run.verdict.failures.iter().map(|failure| failure.identity());
         run.verdict.trust_problems.is_empty() && signatures.all(is_unrelated)
     }
 

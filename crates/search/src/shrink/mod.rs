@@ -59,7 +59,7 @@ const MAX_EFFORT_INCREASES: u32 = 3;
 pub struct Shrunk {
     /// The smallest plan. It is also saved in the folder of the options.
     pub plan: Plan,
-    /// The failure of both plans.
+    /// The failure of both plans: its cause, or else its signature.
     pub signature: Signature,
     /// The original size.
     pub from: Size,
@@ -194,6 +194,7 @@ fn confirm_by_tries(plan: &Plan, search: &Search<'_>, deadline: Instant) -> Resu
         plan,
         folder: runner.options.folder,
         signature: Some(search.signature.clone()),
+        cause: None,
         reference: Reference::default(),
         count: FINAL_TRIES,
         deadline: Some(deadline),

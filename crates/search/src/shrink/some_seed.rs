@@ -12,7 +12,7 @@ use rashomon_verdict::Signature;
 
 use super::method::Method;
 use super::search::{Candidates, Runner, Test};
-use crate::variation::{anomaly, has_failure, main_signature};
+use crate::variation::{anomaly, has_failure, main_identity};
 use crate::{EndedRun, Strategy, VariationError, run_strategy};
 
 /// Accepts a plan that fails with some seed.
@@ -46,11 +46,11 @@ impl SomeSeed {
         runner.limits = runner.options.limits_after_original(runner.backend.capabilities(), start);
         let signature = runner.options.target(&original.verdict)?;
         let is_fast = method == Method::Exhaustive;
-        let mut signatures = original.verdict.failures.iter().map(|failure| &failure.signature);
+        let mut signatures = original.verdict.failures.iter().map(|failure| failure.identity());
         let keeps_crash = !is_fast && runner.options.signature.is_none();
         let mut test = Self {
             crash: signatures.find(|signature| keeps_crash && signature.is_crash()).cloned(),
-            stays_main: is_fast && main_signature(&original.verdict) == Some(&signature),
+            stays_main: is_fast && main_identity(&original.verdict) == Some(&signature),
             names_value: plan.has_invariants() && names_value(&original, &signature),
             latest: Box::new(original),
             needs_bug: false,
@@ -98,7 +98,7 @@ impl SomeSeed {
         if is_interrupted || (self.names_value && !names_value(run, signature)) {
             false
         } else if self.stays_main {
-            main_signature(&run.verdict) == Some(signature)
+            main_identity(&run.verdict) == Some(signature)
         } else {
             self.crash.iter().chain([signature]).all(|signature| has_failure(&run.verdict, signature))
         }

@@ -49,6 +49,7 @@ impl Supervisor {
         }
         for thread in &mut blocked {
             thread.from = since_origin(thread.from);
+            thread.until = since_origin(thread.until);
         }
         if !matches!(ending, Ending::Stopped { .. }) {
             let processes: Vec<Pid> = self.processes.keys().copied().collect();

@@ -124,7 +124,7 @@ impl Supervisor {
             has_accepted: process.has_accepted,
             trap: process.fatal_trap.signal(status),
             origin: process.origin,
-            crash_frames: process.crash_site.frames(status),
+            crash_place: process.crash_site.place(status, process.has_accepted),
             age: Duration::from_micros(self.clock.now().micros_since(process.started_at)),
         };
         self.exits.entry(process.ancestor).or_default().push_back(exit);

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use nix::unistd::Pid;
 use rashomon_core::Time;
+use rashomon_events::file_pattern;
 
 use super::calls::{Call, nr};
 use super::{Supervisor, call_name};
@@ -93,7 +94,7 @@ impl Supervisor {
 impl FileOperations {
     /// Returns the [kind](ReachedOperation::kind) and the site of the call.
     fn count(&mut self, call: &Call, file: &str) -> (String, String) {
-        let pattern = pattern_of(file);
+        let pattern = file_pattern(file);
         let kind = format!("{} of {pattern}", call_name(call.number));
         let mut site = kind.clone();
         let previous = self.previous_calls.insert((call.host, pattern), call.number);
@@ -116,31 +117,5 @@ impl FileOperations {
         {
             counts.stops += 1;
         }
-    }
-}
-
-/// Replaces each word that has a digit by `*`, so that all segments of a log count as one file.
-fn pattern_of(name: &str) -> String {
-    let chars = Vec::from_iter(name.chars());
-    let mut pattern = String::new();
-    for word in chars.chunk_by(|a, b| a.is_alphanumeric() == b.is_alphanumeric()) {
-        if word.iter().any(char::is_ascii_digit) {
-            pattern.push('*');
-        } else {
-            pattern.extend(word);
-        }
-    }
-    pattern
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbered_files_have_one_pattern() {
-        assert_eq!(pattern_of("000000000000001a-00000000000003f0.wal"), "*-*.wal");
-        assert_eq!(pattern_of("db.tmp.84213"), "db.tmp.*");
-        assert_eq!(pattern_of("MANIFEST"), "MANIFEST");
     }
 }

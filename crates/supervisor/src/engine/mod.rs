@@ -31,7 +31,7 @@ mod thread_stacks;
 mod threads;
 mod watchdog;
 
-pub use code::{CrashSite, FatalTrap};
+pub use code::{CrashPlace, CrashSite, FatalTrap};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;

@@ -10,7 +10,7 @@ use rashomon_core::{NodeId, Time, count};
 use rashomon_events::{Action, Event, Events};
 
 use super::Supervisor;
-use crate::HostId;
+use crate::{HostId, Options};
 
 const MAX_EVENTS: usize = 1 << 20;
 /// The bytes that are kept of one event, and of all. After that, each event only keeps [`MIN_BYTES`].
@@ -25,6 +25,7 @@ pub(super) struct EventId(usize);
 #[derive(Default)]
 pub(super) struct Recorder {
     is_on: bool,
+    has_messages: bool,
     /// The files of a set-up, such as those of `initdb`, are large and have no values of clients. So they only keep [`MIN_BYTES`].
     pub(super) is_setting_up: bool,
     /// The hosts that have the name of a node. The others run clients.
@@ -34,8 +35,9 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    pub(super) fn new(is_on: bool) -> Self {
-        Self { is_on, ..Self::default() }
+    pub(super) fn new(options: &Options) -> Self {
+        let has_messages = options.records_events;
+        Self { is_on: has_messages || options.records_files, has_messages, ..Self::default() }
     }
 
     pub(super) fn add_host(&mut self, host: HostId, name: &str) {
@@ -46,7 +48,11 @@ impl Recorder {
         self.nodes.get(&host).copied()
     }
 
-    pub(super) fn is_recording(&self) -> bool {
+    pub(super) fn records_messages(&self) -> bool {
+        self.has_messages && self.is_recording()
+    }
+
+    fn is_recording(&self) -> bool {
         self.is_on && self.events.len() < MAX_EVENTS
     }
 
@@ -118,7 +124,7 @@ impl Recorder {
                 count(MAX_EVENTS as u64)
             )
         });
-        let has_details = std::mem::take(&mut self.is_on);
+        let has_details = std::mem::take(&mut self.is_on) && self.has_messages;
         Events { list, has_details, omissions: omission.unwrap_or_default(), ..Events::default() }
     }
 }

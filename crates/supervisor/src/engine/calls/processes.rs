@@ -67,8 +67,9 @@ impl Supervisor {
     pub(super) fn exit_group(&mut self, call: &mut Call, code: u64) -> Handled {
         let Some(process) = self.processes.get_mut(&call.process) else { return Ok(Action::Pass) };
         process.fatal_trap.note_exit(call.thread);
-        if process.has_accepted {
-            process.crash_site.note_exit(call.thread, code as u8);
+        // Clients and test commands often fail, and reading their stacks takes time.
+        if call.host != HostId::FIRST {
+            process.crash_site.note_exit(call.thread, code as u8, process.has_accepted);
         }
         Ok(Action::Pass)
     }

@@ -219,6 +219,9 @@ impl Supervisor {
         };
         let wall_offset_ns = self.wall_offset_ns(call.host);
         let socket = self.network.socket(id);
+        if call.done > 0 {
+            socket.last_reader = Some(call.thread);
+        }
         let sender = header.map(|header| header.sender);
         call.write_socket_address(transfer.address, transfer.address_len, sender, socket.is_ipv6)?;
         if !transfer.header.is_null() {

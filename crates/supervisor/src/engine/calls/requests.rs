@@ -223,7 +223,7 @@ impl Supervisor {
         let mut processes = self.processes_on(host);
         processes.retain(|process| *process != self.first);
         if !matches!(signal, libc::SIGSTOP | libc::SIGCONT) {
-            self.record_blocked_threads(host);
+            self.record_blocked_threads(host, &processes);
         }
         match signal {
             libc::SIGKILL => self.kill_processes(&processes),

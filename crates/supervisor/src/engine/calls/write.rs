@@ -266,6 +266,7 @@ impl Supervisor {
         bytes: &[u8],
     ) -> Result<usize> {
         let socket = self.network.socket(id);
+        socket.last_reader = None;
         let options = match transfer {
             Some(transfer) if socket.is_datagram => call.read_datagram_options(transfer, socket.peer)?,
             _ => DatagramOptions::default(),

@@ -1,11 +1,15 @@
 //! Where a process has crashed. After a plain segfault, abort or `exit(1)`, no log says that.
 
 use std::fs::{self, File};
+use std::ops::Range;
+use std::path::PathBuf;
 
 use nix::libc::{self, SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGPIPE, SIGSEGV, SIGSYS, SIGTRAP, SIGXFSZ};
 use nix::unistd::Pid;
-use rashomon_binary::{has_symbol_table, is_language_runtime};
+use rashomon_binary::{SourceFrame, constants_range, has_symbol_table, is_language_runtime};
+use serde::{Deserialize, Serialize};
 
+use super::mappings::CodeMapping;
 use super::stack::{CallStack, StackReader};
 use crate::engine::procfs;
 use crate::sys::Tracee;
@@ -16,6 +20,30 @@ const CRASH_SIGNALS: [i32; 6] = [SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTR
 const CALL_SIGNALS: [i32; 3] = [SIGPIPE, SIGSYS, SIGXFSZ];
 /// A process that survives more traps uses them on purpose, as the JVM does. Reading each stack would slow it down.
 const MAX_TRAPS: u32 = 4;
+/// Like other interpreters, these print messages that are not in their own files.
+const SHELLS: [&str; 5] = ["bash", "busybox", "dash", "sh", "zsh"];
+/// The list must fit into a response of the supervisor.
+const MAX_PROGRAM_FILES: usize = 100;
+
+/// What a tracer knows about the failure of a process.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct CrashPlace {
+    /// Its own functions on the stack at a signal such as SIGSEGV, or at an exit with an error. The innermost first.
+    pub frames: Vec<SourceFrame>,
+    /// Whether they are those of an exit before its first `accept`.
+    pub is_early_exit: bool,
+    /// Its program and its libraries, each with the offsets of its string literals. Empty if its messages may come from elsewhere.
+    pub constants: Vec<(PathBuf, Range<u64>)>,
+}
+
+impl CrashPlace {
+    /// The functions that belong to the signature of the crash.
+    #[must_use]
+    pub fn functions(&self) -> Vec<String> {
+        let frames = self.frames.iter().filter(|_| !self.is_early_exit);
+        frames.map(|frame| frame.function.clone()).collect()
+    }
+}
 
 /// Watches the signals and the exit of one traced process, in virtual or real time.
 #[derive(Default)]
@@ -26,6 +54,8 @@ pub struct CrashSite {
     last: Option<(i32, CallStack)>,
     /// The stack of the thread that has exited with an error.
     at_exit: Option<CallStack>,
+    /// See [`CrashPlace::constants`].
+    constants: Vec<(PathBuf, Range<u64>)>,
     pending_status: Option<i32>,
 }
 
@@ -39,6 +69,7 @@ impl CrashSite {
         let is_fatal = !is_handled(thread, signal);
         if is_fatal {
             self.pending_status = Some(signal);
+            self.constants = constants_of(thread).unwrap_or_default();
         }
         if !cfg!(target_arch = "x86_64") || !(is_crash || is_fatal) {
             return;
@@ -57,11 +88,14 @@ impl CrashSite {
     /// The thread must be stopped for the caller, at the start of `exit_group`.
     ///
     /// Servers often exit on purpose, so this skips those whose stack has no stable names: interpreters and stripped programs.
-    pub fn note_exit(&mut self, thread: Pid, code: u8) {
+    pub fn note_exit(&mut self, thread: Pid, code: u8, has_accepted: bool) {
         if code == 0 {
             return;
         }
-        self.pending_status = Some(libc::W_EXITCODE(code.into(), 0));
+        if has_accepted {
+            self.pending_status = Some(libc::W_EXITCODE(code.into(), 0));
+        }
+        self.constants = constants_of(thread).unwrap_or_default();
         let program = format!("/proc/{thread}/exe");
         let is_interpreter = fs::read_link(&program).is_ok_and(|path| is_language_runtime(&path.to_string_lossy()));
         let has_names = !is_interpreter && File::open(&program).is_ok_and(|file| has_symbol_table(&file));
@@ -76,15 +110,20 @@ impl CrashSite {
         self.pending_status
     }
 
-    /// The value of [`Exit::crash_frames`](crate::Exit::crash_frames), after an end with this status of waitpid(2).
+    /// What is known after an end with this status of waitpid(2).
     #[must_use]
-    pub fn frames(&self, status: i32) -> Vec<String> {
+    pub fn place(&self, status: i32, has_accepted: bool) -> CrashPlace {
         let signal = libc::WIFSIGNALED(status).then(|| libc::WTERMSIG(status));
         if status == 0 || signal == Some(libc::SIGKILL) {
-            return Vec::new();
+            return CrashPlace::default();
         }
-        let Some(stack) = self.stack_for(signal).or(self.at_exit.as_ref()) else { return Vec::new() };
-        self.reader.names().own_frames(stack).into_iter().map(|frame| frame.function).collect()
+        let at_signal = self.stack_for(signal);
+        let stack = at_signal.or(self.at_exit.as_ref());
+        CrashPlace {
+            frames: stack.map(|stack| self.reader.names().own_frames(stack)).unwrap_or_default(),
+            is_early_exit: at_signal.is_none() && !has_accepted,
+            constants: self.constants.clone(),
+        }
     }
 
     /// Runtimes turn traps into exceptions, so those don't explain a later end of another kind.
@@ -92,6 +131,23 @@ impl CrashSite {
         let (signal, stack) = self.last.as_ref()?;
         (stack.starts_in_native_code || fatal_signal == Some(*signal)).then_some(stack)
     }
+}
+
+/// `None` for an interpreter, and if a file has another path outside of the process, as in a container.
+fn constants_of(thread: Pid) -> Option<Vec<(PathBuf, Range<u64>)>> {
+    let mut constants = Vec::new();
+    for mapping in CodeMapping::all_of(thread).into_iter().filter(|mapping| mapping.path.is_absolute()) {
+        if is_language_runtime(&mapping.path.to_string_lossy()) || SHELLS.contains(&mapping.file_name().as_str()) {
+            return None;
+        }
+        let file = mapping.open(thread)?;
+        if fs::metadata(&mapping.path).ok()?.len() != file.metadata().ok()?.len() {
+            return None;
+        }
+        constants.extend(constants_range(&file).map(|range| (mapping.path, range)));
+    }
+    constants.dedup();
+    (constants.len() <= MAX_PROGRAM_FILES).then_some(constants)
 }
 
 /// Whether the thread catches or ignores the signal. True if the thread is gone.

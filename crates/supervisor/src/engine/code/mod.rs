@@ -12,7 +12,7 @@ mod stack;
 mod stepping;
 mod traps;
 
-pub use crash_site::CrashSite;
+pub use crash_site::{CrashPlace, CrashSite};
 pub use fatal_trap::FatalTrap;
 pub(super) use loading::{CODE_PROTECTION, LIBRARY_FLAGS, maps_code};
 pub(super) use mappings::site_at;

@@ -156,7 +156,7 @@ impl StackReader {
             }
             let mut known = source_frames(file, offsets);
             for offset in offsets {
-                let stripped = || vec![SourceFrame { function: format!("{file_name}+{offset:#x}"), line: None }];
+                let stripped = || vec![SourceFrame::named(format!("{file_name}+{offset:#x}"))];
                 names.insert((index, *offset), known.remove(offset).unwrap_or_else(stripped));
             }
         }

@@ -16,7 +16,7 @@ pub(super) struct MessageEnd {
 impl Network {
     /// `None` if it is not recorded.
     pub(super) fn record_message(&mut self, sender: SocketId, route: Route, bytes: &[u8]) -> Option<MessageEnd> {
-        if !self.recorder.is_recording() || route.link().is_none() || bytes.is_empty() {
+        if !self.recorder.records_messages() || route.link().is_none() || bytes.is_empty() {
             return None;
         }
         let message = Message {

@@ -110,7 +110,7 @@ impl Network {
             events: BTreeSet::new(),
             next_ports: BTreeMap::new(),
             next_id: 0,
-            recorder: Recorder::new(options.records_events),
+            recorder: Recorder::new(options),
         })
     }
 
@@ -175,6 +175,12 @@ impl Network {
     }
 
     /// It exists as long as a program has a descriptor for it.
+    /// The threads that have read from an accepted connection on this host, on which no response has followed.
+    pub(super) fn threads_with_request(&self, host: HostId) -> Vec<nix::unistd::Pid> {
+        let accepted = self.sockets.values().filter(|socket| socket.host == host && socket.has_port_of_listener);
+        accepted.filter_map(|socket| socket.last_reader).collect()
+    }
+
     pub(super) fn socket(&mut self, id: SocketId) -> &mut Socket {
         self.sockets.get_mut(&id).expect("an open socket")
     }

@@ -7,6 +7,7 @@ use std::os::fd::BorrowedFd;
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::PollFlags;
+use nix::unistd::Pid;
 
 use super::buffers::SendBuffer;
 use super::listeners::AcceptQueue;
@@ -52,6 +53,8 @@ pub(in crate::engine) struct Socket {
     pub(in crate::engine) peer: Option<SocketAddr>,
     /// Whether a listener has created it, and its host has not lost power since.
     pub(super) has_port_of_listener: bool,
+    /// The thread that has read from it last, unless something was sent since.
+    pub(in crate::engine) last_reader: Option<Pid>,
     /// It is reported once.
     pub(super) error: Option<Errno>,
     pub(in crate::engine) options: SocketOptions,
@@ -87,6 +90,7 @@ impl Socket {
             bound_ip: None,
             peer: None,
             has_port_of_listener: false,
+            last_reader: None,
             error: None,
             options: SocketOptions::default(),
             is_connect_pending: false,
