@@ -55,11 +55,11 @@ impl RunArgument {
         }
     }
 
-    /// The cause of a finding, or else its signature. `None` for a path.
-    pub(super) fn signature(&self) -> Option<&Signature> {
+    /// The cause of a finding, or else its signature. `None` stands for the main failure of a run.
+    pub(super) fn signature(&self) -> Option<Signature> {
         match self {
-            Self::Path(_) => None,
-            Self::Finding(saved) => Some(saved.finding.identity()),
+            Self::Path(path) => SavedFinding::new_failure_behind_known(path),
+            Self::Finding(saved) => Some(saved.finding.identity().clone()),
         }
     }
 }

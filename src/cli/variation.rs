@@ -44,7 +44,7 @@ impl VariationArgs {
         let argument = RunArgument::resolve(&self.run).map_err(Failure::Input)?;
         self.run = argument.original_run().map_err(Failure::Input)?;
         if self.signature.is_none() {
-            self.signature = argument.signature().map(ToString::to_string);
+            self.signature = argument.signature().map(|name| name.to_string());
         }
         Ok(argument)
     }

@@ -142,7 +142,7 @@ impl CampaignFinding {
         let mut lines = vec!["[[known]]".to_owned()];
         lines.extend(comment.map(|comment| format!("# {comment}")));
         let name = |finding: &Finding| match &finding.cause {
-            Some(cause) => format!("cause: {cause}"),
+            Some(cause) => format!("signature: {}; cause: {cause}", finding.signature),
             None => format!("signature: {}", finding.signature),
         };
         if let [(id, finding)] = ids {

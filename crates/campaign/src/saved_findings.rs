@@ -9,9 +9,13 @@ use rashomon_history::{history_file, read_history};
 use rashomon_report::Explanation;
 use rashomon_run::results::{no_links, read_verdict, write_json};
 use rashomon_search::FindingId;
+use rashomon_verdict::{Failure, Signature};
 
 use crate::running::folder::{SUMMARY, all_campaigns_folder};
 use crate::{CampaignFinding, ShrunkRun, Summary};
+
+/// A run is in `runs/COMBINATION/SEED`, below the folder of its search.
+const RUN_DEPTH: usize = 3;
 
 /// A finding of an earlier search.
 pub struct SavedFinding {
@@ -33,6 +37,19 @@ impl SavedFinding {
             let finding = read_summary(&folder).ok()?.findings.into_iter().find(|finding| finding.has_id(id))?;
             Some(Self { finding: finding.select(id), folder })
         })
+    }
+
+    /// If the search of this run has set its main failure aside: the first of its failures that is not known.
+    #[must_use]
+    pub fn new_failure_behind_known(run: &Path) -> Option<Signature> {
+        let run = run.canonicalize().ok()?;
+        let summary = run.ancestors().nth(RUN_DEPTH).and_then(|search| read_summary(search).ok())?;
+        let is_new = |identity: &&Signature| {
+            summary.findings.iter().any(|finding| finding.fails() && finding.signatures().any(|own| own == *identity))
+        };
+        let failures = read_verdict(&run).ok()?.failures;
+        let first_new = failures.iter().map(Failure::identity).find(is_new)?;
+        (first_new != failures[0].identity()).then(|| first_new.clone())
     }
 
     /// Replaces its shrunk run and its explanation, also in `summary.json`. A symptom has no entry there.

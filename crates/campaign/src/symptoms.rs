@@ -67,7 +67,7 @@ impl CampaignFinding {
     }
 
     /// Its own identity, and those of its symptoms.
-    fn signatures(&self) -> impl Iterator<Item = &Signature> {
+    pub(crate) fn signatures(&self) -> impl Iterator<Item = &Signature> {
         [self.identity()].into_iter().chain(self.symptoms.iter().map(|symptom| symptom.finding.identity()))
     }
 

@@ -195,3 +195,11 @@ fn two_errors_in_one_function_differ_but_a_moved_function_does_not() {
         assert_ne!(of(3, 10), of(4, 20));
     }
 }
+
+#[test]
+fn the_path_decides_whether_an_inlined_rust_function_is_part_of_the_program() {
+    let frame = |number, name, path| format!("   {number}: {name}\n             at {path}.rs:7:5\n");
+    let frames = frame(0, "expect<kv::Slot>", "/rustc/1f/library/core/src/option") + &frame(1, "add", "/kv/src/main");
+    let log = format!("thread 'main' panicked at src/main.rs:7:5:\nno slot\nstack backtrace:\n{frames}");
+    assert_eq!(Crash::find(&log, Code(101)).cause, "panic: no slot at add");
+}

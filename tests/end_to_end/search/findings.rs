@@ -79,6 +79,9 @@ class Handler"#;
     project.mark_known(&["crash: panic: nil at main.metrics".into()]);
     let output = project.run(&format!("{SERVER} --known known.toml"));
     output.expect_printed(1, &["2 findings", "nil at main.commit", "liveness: stalled requests"]);
+    let shrunk = project.run("shrink results/latest --time-budget 1ms --threads 1");
+    let target = shrunk.stdout.lines().rfind(|line| line.contains(" runs)")).unwrap_or_default();
+    assert!(target.contains("shrunk") && !target.contains("main.metrics"), "{shrunk}");
 }
 
 #[test]

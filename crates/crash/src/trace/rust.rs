@@ -8,6 +8,7 @@ use crate::exit::Exit;
 const BACKTRACE_HEADER: &str = "stack backtrace:";
 const EXITS: &[Exit] = &[Exit::Code(101), Exit::ABORT];
 const LIBRARIES: [&str; 6] = ["std::", "core::", "alloc::", "tokio::", "rust_begin_unwind", "__"];
+const LIBRARY_FOLDERS: [&str; 5] = ["/rustc/", "library/core/", "library/std/", "library/alloc/", "/tokio-"];
 /// Parts of the messages of panics that an earlier panic has caused.
 const CONSEQUENCES: [&str; 6] = [
     "PoisonError",
@@ -25,7 +26,7 @@ pub(super) fn parse(lines: &[String], start: usize) -> Option<Trace> {
     let backtrace = next.filter(|index| panic_location(&lines[*index]).is_none());
     let body = backtrace.unwrap_or(start + 1) + 1;
     let end = end_of_block(lines, body, continues_panic);
-    let mut frames: Vec<Frame> = lines[body..end].iter().filter_map(|line| frame(line)).collect();
+    let mut frames: Vec<Frame> = (body..end).filter_map(|index| frame(&lines[index], lines.get(index + 1))).collect();
     if frames.iter().all(|frame| frame.is_library) {
         // In a stripped program, only the line separates two calls of `unwrap` in one file.
         let file_and_line = Vec::from_iter(after_last(location, "/").split(':').take(2)).join(":");
@@ -59,8 +60,8 @@ fn panic_location(line: &str) -> Option<&str> {
     thread.contains("thread '").then_some(location)
 }
 
-/// Parses `3: kv::add`, and `3: 0x55d0c1 - kv::add::h0123456789abcdef` of a full backtrace.
-fn frame(line: &str) -> Option<Frame> {
+/// Parses `3: kv::add`, and `3: 0x55d0c1 - kv::add::h0123456789abcdef` of a full backtrace. Its path may follow.
+fn frame(line: &str, next_line: Option<&String>) -> Option<Frame> {
     let (number, symbol) = line.trim().split_once(": ")?;
     number.parse::<u32>().ok()?;
     let symbol = after_last(symbol, " - ");
@@ -71,5 +72,12 @@ fn frame(line: &str) -> Option<Frame> {
     // In `<u8 as kv::Codec>::encode`, the type has no crate, but the trait belongs to the program.
     let mut type_and_trait = function.trim_start_matches('<').splitn(2, " as ");
     let is_library = type_and_trait.all(|path| starts_with_any(path, &LIBRARIES) || !before(path, ">").contains("::"));
+    // With only line tables, an inlined function has no module, so its file decides.
+    let is_short = !function.starts_with(['<', '_']) && !before(function, "<").contains("::");
+    let path = next_line.and_then(|line| line.trim().strip_prefix("at ")).filter(|path| path.contains(".rs:"));
+    let is_library = match path {
+        Some(path) if is_short => LIBRARY_FOLDERS.iter().any(|folder| path.contains(folder)),
+        _ => is_library,
+    };
     Some(Frame { function: function.replace("::{{closure}}", ""), is_library })
 }
