@@ -7,6 +7,7 @@ use rashomon_verdict::{Failure, Signature};
 use serde::{Deserialize, Serialize};
 use wildmatch::WildMatchPattern;
 
+use crate::liveness::LATE_SUFFIX;
 use crate::{Finding, FindingId, RunRecord};
 
 /// Only `*` is special. Signatures have question marks, but no control characters.
@@ -52,10 +53,8 @@ impl KnownFinding {
     }
 
     fn matches(&self, system: &str, signature: &Signature, cause: Option<&Signature>) -> bool {
-        match cause {
-            Some(cause) => self.names(system, cause) || (!self.exact && self.names(system, signature)),
-            None => self.names(system, signature),
-        }
+        let names_symptom = || self.names(system, signature) || self.names(system, &late_or_never(signature));
+        self.names(system, cause.unwrap_or(signature)) || (!self.exact && names_symptom())
     }
 
     /// Whether it was written for this very failure, or its author has chosen to cover many with `*`.
@@ -84,6 +83,12 @@ impl KnownFinding {
     pub fn name(&self) -> String {
         self.ids.first().map_or_else(|| self.signature.clone(), ToString::to_string)
     }
+}
+
+/// The signature of a stall also covers the same stall if it ends late, as it covers each of its causes.
+fn late_or_never(signature: &Signature) -> Signature {
+    let never = signature.as_str().strip_suffix(LATE_SUFFIX).filter(|_| signature.is_about_liveness());
+    never.map_or_else(|| signature.clone(), Signature::new)
 }
 
 impl KnownFindings {
@@ -125,7 +130,8 @@ impl KnownFindings {
         finding.all_signatures().find(|signature| {
             let is_meant = |known: &KnownFinding| known.is_meant_for(&self.system, signature, finding.cause.as_ref());
             let shares_it = |other: &&Finding| {
-                other.identity() != finding.identity() && other.all_signatures().any(|own| own == *signature)
+                let has_symptom = other.all_signatures().any(|own| late_or_never(own) == late_or_never(signature));
+                other.identity() != finding.identity() && has_symptom
             };
             !self.blocks.iter().any(is_meant) && others.iter().any(shares_it)
         })

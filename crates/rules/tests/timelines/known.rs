@@ -23,6 +23,15 @@ fn the_faults_must_precede_the_first_occurrence() {
 }
 
 #[test]
+fn the_signature_of_a_stall_covers_a_late_one_but_not_the_reverse() {
+    let late = record("0-6 n1 add ok; 6-20 n1 add timeout; 21-25 n1 add ok");
+    let never = record("0-6 n1 add ok; 6-20 n1 add timeout");
+    assert!(!has_new_finding(&late, "liveness: stalled writes", &[]));
+    assert!(!has_new_finding(&late, "liveness: stalled writes: late", &[]));
+    assert!(has_new_finding(&never, "liveness: stalled writes: late", &[]));
+}
+
+#[test]
 fn a_crash_does_not_hide_a_recovery_that_had_already_failed() {
     for is_violation in [false, true] {
         let mut run = record("0-9 n1 add ok");

@@ -37,7 +37,7 @@ use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
 use rashomon_core::{HoldSites, NodeId, RejectedCall, Time};
 use rashomon_events::{Events, Kind};
 use rashomon_nemesis::Event;
-use rashomon_plan::{ClockStart, Plan};
+use rashomon_plan::{ClockStart, Plan, StallExcuse};
 use rashomon_supervisor::{Ending, HeldThread, HostId, Options, Report, RunHash, SiteCounts, Trace};
 use rashomon_verdict::{Goal, GoalId, Required};
 
@@ -182,6 +182,10 @@ fn simulate_from(
     observations.overrun = report.overrun;
     if report.is_cut_off && options.wind_down_at.is_none() {
         observations.observed.harness_error = Some("the time of the search was up".into());
+        // The rest of their overtime might have shown that the server is only slow.
+        for stall in observations.observed.stalls.iter_mut().filter(|stall| stall.is_ongoing && stall.end.is_none()) {
+            stall.excuse.get_or_insert(StallExcuse::SlowRequests);
+        }
     }
     observations.observed.rejected_calls = rejected;
     observations.observed.file_sites = report.file_sites.into_iter().map(goal_of_site).collect();
