@@ -260,10 +260,12 @@ mod tests {
 
     #[test]
     fn an_anomaly_hides_none_on_another_key() {
-        let stale = [("ok", "write", "1"), ("ok", "write", "2"), ("ok", "read", "1"), ("ok", "read", "2")];
-        let lost = [("ok", "write", "1"), ("ok", "read", "1"), ("ok", "read", "nil"), ("ok", "read", "nil")];
-        let found = signatures_of_keys(Model::Register, &[&stale, &lost]);
-        assert_eq!(found, ["linearizability: lost write", "linearizability: stale read"]);
+        let stale = [("ok", "add", "1"), ("ok", "read", "1"), ("ok", "read", "0"), ("ok", "read", "1")];
+        let too_large = [("ok", "add", "1"), ("ok", "read", "5")];
+        let mut alone = [signatures(Model::Counter, &stale), signatures(Model::Counter, &too_large)].concat();
+        alone.sort();
+        assert!(alone.len() == 2 && alone[0] != alone[1], "{alone:?}");
+        assert_eq!(signatures_of_keys(Model::Counter, &[&stale, &too_large]), alone);
     }
 
     #[test]

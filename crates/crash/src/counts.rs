@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use regex_lite::{Captures, Regex};
+use regex_lite::Regex;
 
 use crate::normalize::{normalize, regex};
 
@@ -17,18 +17,23 @@ const NOT_COUNTED: &str = "after and are as at before but by for from had has ha
 /// Like [`normalize`], but a count becomes `zero`, `one` or `many`.
 #[must_use]
 pub fn normalize_with_counts(message: &str) -> String {
-    let with_words = NUMBER.replace_all(message, |found: &Captures<'_>| {
-        let (before, after) = (found.get(2).map(|it| it.as_str()), found.get(4).map(|it| it.as_str()));
-        if !is_count(before, after) {
-            return found[0].to_owned();
-        }
-        let count = match found[3].trim_start_matches('0') {
+    let mut with_words = String::new();
+    let mut copied = 0;
+    // The word after one number may be the word before the next, so each search starts at the end of a number.
+    while let Some(found) = NUMBER.captures_at(message, copied)
+        && let Some(number) = found.get(3)
+    {
+        let [before, after] = [2, 4].map(|group| found.get(group).map(|word| word.as_str()));
+        with_words += &message[copied..number.start()];
+        with_words += match number.as_str().trim_start_matches('0') {
+            _ if !is_count(before, after) => number.as_str(),
             "" => "zero",
             "1" => "one",
             _ => "many",
         };
-        format!("{}{count} {}", &found[1], after.unwrap_or_default())
-    });
+        copied = number.end();
+    }
+    with_words += &message[copied..];
     normalize(&with_words)
 }
 
