@@ -188,7 +188,8 @@ fn two_errors_in_one_function_differ_but_a_moved_function_does_not() {
     let rust = |line, column| {
         format!("thread 'main' panicked at kv.rs:{line}:{column}:\nno value\nstack backtrace:\n   0: kv::add\n")
     };
-    let languages: [(&dyn Fn(u32, u32) -> String, Exit); 3] = [(&go, Code(2)), (&python, Code(1)), (&rust, Code(101))];
+    type Trace<'a> = &'a dyn Fn(u32, u32) -> String;
+    let languages: [(Trace<'_>, Exit); 3] = [(&go, Code(2)), (&python, Code(1)), (&rust, Code(101))];
     for (log, exit) in languages {
         let of = |line, position| fingerprint(&log(line, position), exit, &[]);
         assert_eq!(of(3, 10), of(30, 10));
