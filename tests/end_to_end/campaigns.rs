@@ -138,6 +138,19 @@ fn an_unexpected_violation_fails_the_campaign_in_every_format_and_is_known_the_n
 }
 
 #[test]
+fn a_history_of_version_1_opens_whole() {
+    let campaign = Campaign::new("[[runs]]\nsystem = 'raft'\nsimulate = true\nseed = 1\ncount = 3\nbug = 'RR-03'");
+    let path = campaign.path().join("history.json");
+    fs::write(&path, include_str!("../../crates/campaign/tests/history-1.json")).unwrap();
+    let old = read_json(&path);
+    campaign.run(&["--findings-history", "history.json"], 1);
+    let new = read_json(&path);
+    assert_eq!((&old["schema_version"], &new["schema_version"]), (&1.into(), &2.into()));
+    assert_eq!(new["failures"][0], old["failures"][0]);
+    assert!(new["campaigns"].as_array().unwrap().contains(&old["campaigns"][0]), "{new}");
+}
+
+#[test]
 fn a_bug_that_is_not_found_any_more_fails_the_campaign() {
     let campaign = Campaign::new(
         "[[runs]]\nsystem = 'raft'\nsimulate = true\nseed = 1\ntime-limit = '2s'\nexpect = 'invalid'\nreason = 'ticket 7'",

@@ -96,7 +96,9 @@ impl Default for FailureHistory {
 
 impl FailureHistory {
     /// The version of the format. It increases if a field is removed or changes its meaning.
-    pub const SCHEMA_VERSION: u32 = 1;
+    pub const SCHEMA_VERSION: u32 = 2;
+    /// Files from this version on can be read. Version 1 has one failure for each signature, and no causes.
+    pub(crate) const OLDEST_SCHEMA_VERSION: u32 = 1;
 
     /// Adds the violations of a campaign. Adding them again changes nothing.
     pub fn add(&mut self, plan: &CampaignPlan, records: &Records) {

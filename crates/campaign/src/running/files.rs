@@ -179,6 +179,8 @@ fn read_history(history: &Path) -> Result<FailureHistory> {
     let saved: FailureHistory = serde_json::from_slice(&text).with_context(hint)?;
     let version = saved.schema_version;
     let ours = FailureHistory::SCHEMA_VERSION;
-    ensure!(version == ours, "{path} has schema_version {version}, and this version of rashomon reads {ours}");
-    Ok(saved)
+    let is_readable = (FailureHistory::OLDEST_SCHEMA_VERSION..=ours).contains(&version);
+    ensure!(is_readable, "{path} has schema_version {version}, and this version of rashomon reads {ours}");
+    // It is saved again, with causes.
+    Ok(FailureHistory { schema_version: ours, ..saved })
 }
