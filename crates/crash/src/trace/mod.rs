@@ -102,7 +102,8 @@ impl Trace {
     /// `headline` is the kind, optionally followed by a colon and a message.
     fn new(lines: Range<usize>, headline: &str, frames: Vec<Frame>, fatality: Fatality) -> Self {
         let (kind, message) = headline.split_once(": ").unwrap_or((headline, ""));
-        let (kind, message) = (kind.trim().into(), message.into());
+        let kind = kind.trim().into();
+        let message = message.into();
         Self { lines, is_consequence: false, kind, message, position: None, source: None, frames, fatality }
     }
 
