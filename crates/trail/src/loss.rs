@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use memchr::memmem;
 use rashomon_core::{NodeId, Time};
@@ -242,10 +242,21 @@ impl<'a> Tracer<'a> {
         counts.into_iter().filter(|(_, count)| 2 * count >= sample.len()).map(|(pattern, _)| pattern).collect()
     }
 
+    /// The times from each later restart of the node of this write, until a client had its next success.
+    fn startups_after(&self, write: &Event) -> Vec<Range<Time>> {
+        let first_success_after = |time: Time| {
+            let later = self.history.operations().iter().filter(|operation| operation.invoked >= time);
+            later.filter(|operation| operation.outcome.returned().is_some()).filter_map(|it| it.completed).min()
+        };
+        let restarts = self.restarts(write.time..=Time::MAX).filter(|start| start.node == write.node);
+        restarts.map(|start| start.time..first_success_after(start.time).unwrap_or(Time::MAX)).collect()
+    }
+
     /// Replays what has happened to the file of a copy until the value was missed.
     fn follow_copy(&self, copy: &StoredCopy<'_>, value: &LostValue<'_>) -> LossCause {
         let node = copy.write.node;
         let restart = self.restarts(value.period.clone()).find(|start| start.node == node);
+        let startups = self.startups_after(copy.write);
         let mut file = HoldingFile::new(copy);
         // A compaction may have written its output before the value.
         let mut unsynced_paths = BTreeSet::<&String>::new();
@@ -260,7 +271,8 @@ impl<'a> Tracer<'a> {
                             paths_with_value.insert(&call.path);
                         }
                         let has_value = !copy.is_recognized || paths_with_value.contains(&call.path);
-                        let is_recovering = restart.is_some_and(|start| start.time <= event.time);
+                        let is_starting = startups.iter().any(|startup| startup.contains(&event.time));
+                        let is_recovering = is_starting || restart.is_some_and(|start| start.time <= event.time);
                         let is_synced = !unsynced_paths.contains(&call.path);
                         file.apply(call, CallContext { has_value, is_synced, is_recovering });
                     }
@@ -327,7 +339,7 @@ struct CallContext {
     /// Whether it may have the value.
     has_value: bool,
     is_synced: bool,
-    /// Whether the node has been restarted since the value was last seen.
+    /// Whether the node is starting, or has been restarted since the value was last seen.
     is_recovering: bool,
 }
 
@@ -407,6 +419,8 @@ impl<'a> HoldingFile<'a> {
         };
         match (lost, self.origin) {
             (Loss::Removal, _) => None,
+            // The power loss has undone a truncation.
+            (Loss::Length { before, after }, _) if after > before => None,
             (Loss::Bytes { offset: start, .. } | Loss::Length { after: start, .. }, _)
                 if self.is_durable || *start >= end =>
             {

@@ -214,3 +214,45 @@ fn a_power_loss_that_removed_the_file_of_a_synced_write_is_shown() {
     let losses = trail.steps.iter().filter(|step| step.is_unusual).map(|step| step.time_ns);
     assert_eq!(Vec::from_iter(losses), [Time(50 * MS)], "{trail:?}");
 }
+
+/// A value is synced at 12 ms and still seen at 60 ms. The node restarts at 30 and at 70 ms, and then lacks it.
+fn loss_after(first_recovery: Vec<Event>) -> LostAt {
+    let mut history = TestHistory::default();
+    history.ok(0, "n1", 10 * MS, 20 * MS, "write", "r1", "3");
+    history.ok(0, "n1", 50 * MS, 60 * MS, "read", "r1", "3");
+    history.ok(0, "n1", 80 * MS, 90 * MS, "read", "r1", "null");
+    for (fault, ms) in [(0, 25), (1, 65)] {
+        history.fault_begins(ms * MS, fault, "power", "", &serde_json::json!({"nodes": ["n1"]}));
+        history.fault((ms + 6) * MS, fault, "power", "end", "");
+    }
+    let history = history.build();
+    let start = |ms| on_n1(ms, Action::Start { text: String::new() });
+    let mut list = vec![write(12, b"r1=3"), call(13, "log", FileChange::Sync, None), start(30)];
+    list.extend(first_recovery);
+    list.push(start(70));
+    let events = Events { list, ..Events::default() };
+    let missing = Missing {
+        status: MissingStatus::Lost,
+        observed_ns: Time(60 * MS),
+        observed_at: None,
+        missed_ns: Time(80 * MS),
+        missed_until_ns: Time(90 * MS),
+        missed_at: None,
+    };
+    let operations = [0, 2].map(|index| (&history.operations()[index]).into()).into();
+    let anomaly = Anomaly { operations, missing: Some(missing), ..Anomaly::default() };
+    Tracer::new(&history, &events).lost_at(&rashomon_verdict::Signature::new("lost write"), &anomaly)
+}
+
+#[test]
+fn the_clean_up_of_a_recovery_is_not_the_cause_of_a_loss() {
+    let not_recovered = LostAt::File(LossCause::Recovery("log".into()));
+    let remove = |ms| call(ms, "log", FileChange::Remove, None);
+    assert_eq!(loss_after(vec![remove(35)]), not_recovered);
+    assert_eq!(loss_after(vec![remove(62)]), LostAt::File(LossCause::Removal("log".into())));
+
+    let empty = |ms| call(ms, "log", FileChange::Resize { len: 0 }, None);
+    let undone = on_n1(65, Action::Loss { path: "log".into(), lost: Loss::Length { before: 0, after: 4 } });
+    let restart = on_n1(66, Action::Start { text: String::new() });
+    assert_eq!(loss_after(vec![empty(35), undone, restart, empty(67), remove(68)]), not_recovered);
+}
