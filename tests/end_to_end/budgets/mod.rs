@@ -79,3 +79,14 @@ fn polling_by_design_and_a_long_start_are_no_loops() {
         run.expect_verdict("valid", 0);
     }
 }
+
+#[test]
+fn a_run_that_outlasts_its_search_is_cut_off_and_does_not_count() {
+    let options = format!("{SIMULATED} --nemesis none --time-limit 30s");
+    let Some(first) = run("token", &options) else { return };
+    let log = first.read("nodes/n1/node.log");
+    let token = log.lines().find_map(|line| line.strip_prefix("token ")).unwrap();
+    // Only the first seed is fast. Each later one needs minutes.
+    let Some(search) = run(token, &format!("{options} --for 15s --threads 1")) else { return };
+    search.output.expect_printed(0, &["1 valid, 0 invalid, 0 unknown of 1 run"]);
+}

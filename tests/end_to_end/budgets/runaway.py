@@ -9,6 +9,8 @@ log, disk, memory
 verbose          logs 100 kB for each request
 polling          one thread never waits, from the start
 long-start       after a restart, it reads a large file in tiny pieces
+token            logs a random number, which depends on the seed
+NUMBER           computes for a long time in each request, unless that is its random number
 """
 
 import contextlib
@@ -27,6 +29,7 @@ MODE = sys.argv[1]
 STORE = pathlib.Path("sets")
 CHUNK = b"x" * 500_000
 LONG_START_READS = 200_000
+TOKEN = str(int.from_bytes(os.urandom(4), "big"))
 
 
 def open_snapshot() -> None:
@@ -75,6 +78,8 @@ class Handler(BaseHTTPRequestHandler):
             print(self.path, value, file=file)
         if MODE == "verbose":
             os.write(2, b"a detail of this request\n" * 4000)
+        if MODE.isdigit() and MODE != TOKEN:
+            sum(range(20_000_000))
         self.respond(None)
 
     def respond(self, value: object) -> None:
@@ -103,6 +108,8 @@ if MODE == "long-start" and is_restart:
     read_index()
 if MODE in ["log", "disk", "memory"]:
     start(grow)
+if MODE == "token":
+    print("token", TOKEN, flush=True)
 if MODE == "polling":
     start(poll)
 Server(("", 8000), Handler).serve_forever()
