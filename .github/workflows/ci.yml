@@ -35,6 +35,8 @@ jobs:
         run: |
           rustup component add clippy rustfmt
           apt-get update
+          # The linters ask Git for the files, and the checkout belongs to another user.
+          git config --global --add safe.directory "$PWD"
           # Ubuntu's kernel doesn't let ordinary users build a sandbox.
           restriction=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           [ ! -e $restriction ] || echo 0 > $restriction
