@@ -75,7 +75,7 @@ fn share_files(files: &mut NodeFiles, plan: &Plan) {
     }
     files.share_named_in(&text);
 
-    // As in virtual time, any variable may name an entry of /tmp. Too many name tools in the home folder.
+    // As in virtual time, any variable may name an entry of /tmp. The home folder is left out, because many variables point to tools there.
     for (_, value) in inherited_variables().iter().filter(|(name, _)| name != "TMPDIR") {
         for path in env::split_paths(value).filter(|path| path.starts_with("/tmp")) {
             files.share_named_in(&path.to_string_lossy());

@@ -19,7 +19,7 @@ pub(super) const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// The list of opened files has nothing below `/dev`.
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// How the run has ended that builds initial data.
+/// The outcome of the run that builds the initial data.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum BuildOutcome {
     /// Its folder has the [`DataArchive`].
