@@ -2,7 +2,7 @@
 
 use crate::rashomon::{Finish, Run, can_install, has_fuse, rashomon};
 
-/// E-2 of docs/evidence/findings.md.
+/// E-2 of docs/systems/etcd.md.
 #[test]
 fn etcd_grants_a_lock_under_an_expired_lease_without_any_fault() {
     if !can_install("etcd@3.4") {
@@ -14,7 +14,7 @@ fn etcd_grants_a_lock_under_an_expired_lease_without_any_fault() {
     assert_eq!(run.verdict()["anomalies"][0]["kind"], "granted-without-hold", "{}", run.output.stdout);
 }
 
-/// E-5 of docs/evidence/findings.md.
+/// E-5 of docs/systems/etcd.md.
 #[test]
 fn etcd_is_linearizable_and_its_members_converge_after_faults() {
     if !can_install("etcd") {

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::leftovers::{Host, expect_nothing_left};
 use crate::rashomon::{Run, can_install, split};
 
-/// R-14 of docs/evidence/findings.md.
+/// R-14 of docs/systems/redis.md.
 #[test]
 fn one_redis_that_syncs_every_command_keeps_what_it_acknowledged() {
     if !can_install("redis") {
@@ -39,7 +39,7 @@ fn elements_that_redis_loses_are_reported_with_the_kill() {
     assert!(lines.iter().all(|line| line["node"] == "n1"), "{lines:?}");
 }
 
-/// R-6 of docs/evidence/findings.md.
+/// R-6 of docs/systems/redis.md.
 #[test]
 fn a_holder_that_is_paused_for_longer_than_its_lease_loses_updates_unless_it_checks_its_lease() {
     if !can_install("redis") {
@@ -105,7 +105,7 @@ fn redlock_is_valid_without_faults() {
     valid_run_without_faults("redlock", "lock", 5);
 }
 
-/// R-11 of docs/evidence/findings.md, in the shortest possible run.
+/// R-11 of docs/systems/redis.md, in the shortest possible run.
 #[test]
 fn a_primary_of_redis_cluster_that_is_cut_off_loses_what_it_acknowledged() {
     if !can_install("redis") {

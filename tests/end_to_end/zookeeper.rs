@@ -23,7 +23,7 @@ fn quorum_reads_and_writes_are_valid_while_servers_are_paused() {
     if !can_install("zookeeper") {
         return;
     }
-    // After a kill, a server of 3.8.0 may lack committed data: docs/evidence/findings.md, Z-5.
+    // After a kill, a server of 3.8.0 may lack committed data: docs/systems/zookeeper.md, Z-5.
     let run = Run::of("zookeeper --set reads=quorum --nemesis pause --time-limit 12s --rate 200 --seed 2");
     run.expect_verdict("valid", 0);
     assert!(run.verdict()["statistics"]["faults"]["pause"]["confirmed"].as_u64() >= Some(1));
@@ -34,7 +34,7 @@ fn counters_queues_and_locks_are_valid_without_faults() {
     if !can_install("zookeeper") {
         return;
     }
-    // A sync that a client sends to the leader waits for nothing: docs/evidence/findings.md, Z-2.
+    // A sync that a client sends to the leader waits for nothing: docs/systems/zookeeper.md, Z-2.
     let calm = "zookeeper --set reads=quorum --nemesis none --seed 3";
     // On a busy machine, requests time out, and their unknown outcomes make a queue hard to check.
     let slow = "--rate 80 --operation-deadline 10s";

@@ -34,7 +34,7 @@ class Lists(unittest.TestCase):
         assert ("hints" in bug) != ("script" in bug), "needs either hints or a script"
         assert "fixed" not in bug or "control" in system, "is fixed, but has no control"
         assert "condition" not in bug or hasattr(conditions, bug["condition"]), "unknown condition"
-        assert f"[{bug['id']}]" in (ROOT / "docs/evidence/real-bugs.md").read_text(), "not in the published table"
+        assert f"[{bug['id']}]" in (ROOT / "docs/evidence/bugs.md").read_text(), "not in the published table"
         re.compile(bug["signature"])
         for word in shlex.split(bug.get("hints") or bug["script"]):
             assert "/" not in word or (ROOT / word).exists(), f"{word} does not exist"

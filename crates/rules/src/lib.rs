@@ -6,7 +6,7 @@
 //! - [goals](rashomon_verdict::Goal): enough must have happened. The runs of a search add up their counters.
 //! - [trust](rashomon_verdict::TrustProblem): a run whose observation is broken is `unknown`.
 //!
-//! This crate starts no server and reads no file. `docs/reference/guards.md` describes the same rules for users.
+//! This crate starts no server and reads no file. `docs/reference/verdict-rules.md` describes the same rules for users.
 
 mod clock_jumps;
 mod disk_behavior;

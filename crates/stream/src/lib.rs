@@ -1,7 +1,7 @@
 //! Checks a history while it is written, in bounded memory.
 //!
 //! The ordinary checkers decide, and their verifiers confirm. They get the recent operations, the open ones as unknown outcomes, and a
-//! *checkpoint*: a few operations that stand for all earlier ones. `docs/internals/streaming.md` explains when that keeps the verdict.
+//! *checkpoint*: a few operations that stand for all earlier ones. The README explains when that keeps the verdict.
 //!
 //! ```
 //! use std::ops::ControlFlow;
