@@ -10,8 +10,17 @@
 //! assert!(backend.capabilities().repeats_exactly);
 //! ```
 //!
-//! Real servers go through `phases/`, with the nodes of `environment/` and the clients of `clients/`. `virtual_time/` does the same
-//! below the supervisor, and `results/` manages the files.
+//! Real servers go through the seven steps in `phases/`, so start reading there. `virtual_time/` runs the same steps below the
+//! supervisor. They share a `Run` (`context.rs`), and use these folders:
+//!
+//! | Folder | Job |
+//! |---|---|
+//! | `environment/`, `initial_data/` | start the nodes, give them data, and inject faults |
+//! | `clients/`, `rounds/`, `test_commands/` | send requests, and record the history |
+//! | `observers/`, `assertions/` | watch the servers |
+//! | `liveness/`, `replicas/` | tell slow nodes from those that hang or have lost data |
+//! | `budget/`, `long_run/` | limit what a run may cost |
+//! | `report/`, `loaded/`, `results/` | write and manage the files of a run |
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
@@ -21,18 +30,28 @@ pub mod print;
 pub mod args;
 mod assertions;
 mod backend;
+mod budget;
 mod clients;
+mod context;
 mod environment;
+mod initial_data;
+mod liveness;
 mod loaded;
+mod long_run;
 mod moved_project;
+mod observers;
 mod phases;
 pub mod plan_file;
 mod prerequisites;
 pub mod process;
 pub mod project;
 pub mod regression_file;
+mod replicas;
+mod report;
 pub mod results;
+mod rounds;
 mod systems;
+mod test_commands;
 pub mod virtual_time;
 
 pub use backend::{
@@ -42,7 +61,8 @@ pub use backend::{
 pub use clients::{new_key_suffix, system_error, with_new_keys};
 pub use environment::SandboxInjector;
 pub use loaded::{FileContent, FileNames, LoadedFiles, LookupResult};
-pub use phases::{Progress, VerdictSoFar};
+pub use long_run::VerdictSoFar;
+pub use observers::progress::Progress;
 pub use prerequisites::{Availability, Prerequisite, exclude_unavailable_faults, probe_for_parent};
 pub use rashomon_supervisor::{HeldThread, HoldCause};
 pub use systems::Systems;

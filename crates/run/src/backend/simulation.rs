@@ -6,8 +6,8 @@ use rashomon_plan::{Environment, Plan};
 use rashomon_rules::{RunVerdict, complete_verdict};
 
 use super::{Backend, Capabilities, CheckedRun, RunOutcome, RunRequest};
-use crate::phases::save_simulated;
 use crate::process::ChildRuns;
+use crate::report::files::save_simulated;
 
 pub(super) struct Simulation {
     pub(super) children: ChildRuns,

@@ -14,7 +14,7 @@ use rashomon_supervisor::{Overrun, Resource};
 use rashomon_verdict::describe::bytes;
 use rashomon_verdict::{KnownKind, Signature, printable};
 
-use crate::phases::log_times::START_MARK;
+use crate::observers::log_times::START_MARK;
 use crate::results::{RunFolder, no_links};
 
 /// The most frequent line is taken from this end of the log.

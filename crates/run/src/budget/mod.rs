@@ -52,7 +52,7 @@ pub(crate) fn budget_of(plan: &Plan) -> Budget {
 }
 
 /// Follows the budget of a run until it is dropped.
-pub(super) struct BudgetWatch {
+pub(crate) struct BudgetWatch {
     budget: Budget,
     meter: Meter,
     pressure: watch::Receiver<Pressure>,
@@ -66,7 +66,7 @@ enum Meter {
 
 impl BudgetWatch {
     /// `stop` is requested as soon as the budget is exceeded.
-    pub(super) fn start(plan: &Plan, cluster: &RunningCluster, stop: &Stop) -> Result<Self> {
+    pub(crate) fn start(plan: &Plan, cluster: &RunningCluster, stop: &Stop) -> Result<Self> {
         let budget = budget_of(plan);
         let (sender, pressure) = watch::channel(Pressure::Normal);
         let stop = stop.clone();
@@ -85,7 +85,7 @@ impl BudgetWatch {
     }
 
     /// A busy loop only counts while no fault is active.
-    pub(super) fn set_faults(&self, are_active: bool) {
+    pub(crate) fn set_faults(&self, are_active: bool) {
         if let Meter::Supervisor(control) = &self.meter {
             // A request without an effect on the hosts can't fail.
             let _ = control.set_faults(are_active);
@@ -93,12 +93,12 @@ impl BudgetWatch {
     }
 
     /// While it runs, the run only ends if it must: a fault that stays active could be the reason for any growth.
-    pub(super) fn set_nemesis_running(&self, is_running: bool) {
+    pub(crate) fn set_nemesis_running(&self, is_running: bool) {
         self.is_nemesis_running.send_replace(is_running);
     }
 
     /// Runs the phases, and drops them if the budget is exceeded. Afterwards it waits for nodes that still loop or grow.
-    pub(super) async fn limit(&self, phases: impl Future<Output = Result<()>>, stop: &Stop) -> Result<()> {
+    pub(crate) async fn limit(&self, phases: impl Future<Output = Result<()>>, stop: &Stop) -> Result<()> {
         self.set_faults(false);
         let in_order = async {
             let result = tokio::select! {
@@ -119,12 +119,12 @@ impl BudgetWatch {
     }
 
     /// Returns when the search has no time left for the workload.
-    pub(super) async fn out_of_time(&self) {
+    pub(crate) async fn out_of_time(&self) {
         self.reaches(Pressure::OutOfTime).await;
     }
 
     /// Only in real time. The supervisor has its own report.
-    pub(super) fn overrun(&self) -> Option<Overrun> {
+    pub(crate) fn overrun(&self) -> Option<Overrun> {
         match &self.meter {
             Meter::Supervisor(_) => None,
             Meter::RealTime(meter) => meter.overrun(),

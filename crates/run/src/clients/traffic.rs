@@ -46,7 +46,7 @@ pub(crate) struct NodeTraffic {
 }
 
 /// Whether a client may complete the call without its server.
-pub(super) fn may_be_local(call: &Call) -> bool {
+pub(crate) fn may_be_local(call: &Call) -> bool {
     use Call::{Assign, KeepAlive, OpenSession, Poll, Release};
     matches!(call, OpenSession { .. } | KeepAlive { .. } | Release { .. } | Assign { .. } | Poll { .. })
 }

@@ -18,7 +18,6 @@ use crate::clients::burst::BurstShare;
 use crate::clients::dispatcher::Dispatcher;
 use crate::clients::final_results::FinalResults;
 use crate::clients::last_values::LastValues;
-use crate::clients::liveness::Liveness;
 use crate::clients::old_reads::OldReads;
 use crate::clients::ordered_call::ordered_call;
 use crate::clients::pacer::{Pacer, RETRY_PAUSE};
@@ -26,6 +25,7 @@ use crate::clients::rejections::Rejections;
 use crate::clients::throttle::Throttle;
 use crate::clients::written_keys::WrittenKeys;
 use crate::clients::{Acknowledged, Order, RunClient, Stop, Traffic, is_invalid};
+use crate::liveness::requests::Liveness;
 
 /// The pause before a final read is repeated doubles up to this.
 const MAX_RETRY_PAUSE: Duration = Duration::from_millis(500);

@@ -12,8 +12,8 @@ use rashomon_rules::check_history;
 use rashomon_verdict::Verdict;
 use rashomon_workloads::Role;
 
-use super::Run;
 use crate::clients::{RunClient, with_new_keys};
+use crate::context::Run;
 
 /// The objects of this many first calls of the run are read.
 const FIRST_CALLS: usize = 50;
@@ -23,7 +23,7 @@ const KEY_SEARCH_TIME: Duration = Duration::from_secs(10);
 
 impl Run<'_> {
     /// Fails if the model rejects what the hosts return before the first write. Otherwise that would look like a violation.
-    pub(super) async fn reject_earlier_data(&self) -> Result<()> {
+    pub(crate) async fn reject_earlier_data(&self) -> Result<()> {
         let plan = self.plan;
         if plan.hosts.is_none() || !plan.workload.runs_programs() {
             return Ok(());
@@ -64,7 +64,7 @@ impl Run<'_> {
     }
 
     /// After the workload: why its requests may have reached data of earlier runs. `None` if its keys rule that out.
-    pub(super) async fn exposure_to_earlier_data(&self) -> Option<EarlierData> {
+    pub(crate) async fn exposure_to_earlier_data(&self) -> Option<EarlierData> {
         let rules = self.plan.system.abilities().rules.filter(|_| self.plan.hosts.is_some())?;
         let mut reads_with_key = BTreeSet::new();
         let cause = match rules.key_use(self.plan) {

@@ -4,6 +4,7 @@ mod administrator;
 mod cluster;
 mod damage;
 mod data_archive;
+mod earlier_data;
 mod exits;
 mod fault_request;
 mod hosts;

@@ -13,11 +13,11 @@ use tokio::time::{Instant, sleep};
 
 use super::build::SETTLE_TIME;
 use crate::clients::RunClient;
+use crate::context::{POLL_INTERVAL, Run};
 use crate::environment::AgedKeys;
-use crate::phases::recovery::{MAX_ERROR_CHARS, MAX_RETRY_INTERVAL};
-use crate::phases::watch_nodes::Watch;
-use crate::phases::working_nodes::Starts;
-use crate::phases::{POLL_INTERVAL, Run};
+use crate::liveness::recovery::{MAX_ERROR_CHARS, MAX_RETRY_INTERVAL};
+use crate::observers::watch_nodes::Watch;
+use crate::observers::working_nodes::Starts;
 
 /// About 20 s of processor time. That time itself would give each repetition another number of writes.
 const MAX_STEPS: u64 = 500_000;
@@ -41,7 +41,7 @@ const FIRST_VALUE: i64 = 1_000_000_000;
 /// A write that no node has accepted within `ready_s`.
 #[derive(thiserror::Error, Debug)]
 #[error("after {writes} writes, `{call}` failed: {error}")]
-pub(in crate::phases) struct FailedWrite {
+pub(crate) struct FailedWrite {
     writes: u32,
     call: Call,
     error: String,
@@ -61,7 +61,7 @@ struct Aging<'a> {
 impl Run<'_> {
     /// Ages the data after a first start in this run, and restarts the nodes, as if their data came from the cache. If a write or
     /// the restart fails, the run goes on, because the later phases may prove a violation.
-    pub(in crate::phases) async fn age_in_run(&mut self) -> Result<(AgedKeys, Option<FailedWrite>)> {
+    pub(crate) async fn age_in_run(&mut self) -> Result<(AgedKeys, Option<FailedWrite>)> {
         if self.plan.initial_data.max_writes().is_none() {
             return Ok(Default::default());
         }

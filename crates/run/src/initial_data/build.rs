@@ -10,8 +10,10 @@ use rashomon_sandbox::Inside;
 use serde::{Deserialize, Serialize};
 
 use crate::clients::Stop;
+use crate::context::{POLL_INTERVAL, Run};
 use crate::environment::DataArchive;
-use crate::phases::{POLL_INTERVAL, Progress, Run, server_checks};
+use crate::observers::progress::Progress;
+use crate::observers::server_checks;
 use crate::results::RunFolder;
 
 /// Asynchronous replicas get this time to catch up. After the restart, any of them may become the leader.
@@ -31,7 +33,7 @@ pub(crate) enum BuildOutcome {
 pub(crate) async fn build_data(plan: &Plan, folder: &RunFolder, inside: &Inside) -> Result<BuildOutcome> {
     let stop = Stop::default();
     let progress = Progress::quiet();
-    let (run, _) = Run::set_up(plan, folder, None, Some(inside), &stop, &progress).await?;
+    let (run, _) = Run::start(plan, folder, None, Some(inside), &stop, &progress).await?;
     run.assertions.mark_start();
     run.watch.slow_down();
     let (aged_keys, failed_write) = run.age_data().await?;

@@ -11,8 +11,8 @@ use rashomon_plan::CheckResult;
 use tokio::time::{Instant, sleep};
 
 use crate::clients::{RunClient, next_timeout};
+use crate::context::{POLL_INTERVAL, Run};
 use crate::environment::AgedKeys;
-use crate::phases::{POLL_INTERVAL, Run};
 
 const CHECK: &str = "aged data";
 const METHOD: &str = "a read of each aged key at each node";
@@ -21,12 +21,12 @@ const MAX_PAUSE: Duration = Duration::from_secs(4);
 
 /// What the reads of the aged keys have shown.
 #[derive(Default)]
-pub(in crate::phases) struct AgedReads {
+pub(crate) struct AgedReads {
     /// They count as final reads, so a run in which some have failed is not valid.
-    pub(in crate::phases) completed: u64,
-    pub(in crate::phases) wanted: u64,
+    pub(crate) completed: u64,
+    pub(crate) wanted: u64,
     /// `None` without aged data, or if failed reads have left the question open.
-    pub(in crate::phases) result: Option<CheckResult>,
+    pub(crate) result: Option<CheckResult>,
 }
 
 struct WrongValue<'a> {
@@ -38,7 +38,7 @@ struct WrongValue<'a> {
 
 impl Run<'_> {
     /// Reads at all nodes but these followers, until the first read whose result stays wrong or missing.
-    pub(in crate::phases) async fn check_aged_keys(&self, aged: &AgedKeys, followers: &[NodeId]) -> Result<AgedReads> {
+    pub(crate) async fn check_aged_keys(&self, aged: &AgedKeys, followers: &[NodeId]) -> Result<AgedReads> {
         if aged.values.is_empty() {
             return Ok(AgedReads::default());
         }

@@ -17,7 +17,7 @@ use rashomon_sandbox::{Links, VirtualLinks};
 use rashomon_supervisor::MessageCounts;
 use tokio::time::sleep;
 
-use super::Run;
+use crate::context::Run;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// What a healthy cluster may send in each interval for each follower (heartbeats), and for each operation and follower.
@@ -36,7 +36,7 @@ const HEARTBEAT_PERCENT: u64 = 150;
 const MAX_REPETITIONS: u64 = 1000;
 
 /// The number of messages between some nodes. Only virtual time can count them.
-pub(super) struct MessageCounter {
+pub(crate) struct MessageCounter {
     network: VirtualLinks,
     links: Links,
     at_start: u64,
@@ -44,7 +44,7 @@ pub(super) struct MessageCounter {
 
 impl MessageCounter {
     /// `None` in real time, and for a single node.
-    pub(super) fn start(nodes: &BTreeSet<NodeId>) -> Result<Option<Self>> {
+    pub(crate) fn start(nodes: &BTreeSet<NodeId>) -> Result<Option<Self>> {
         let Some(network) = VirtualLinks::current().filter(|_| nodes.len() > 1) else { return Ok(None) };
         let pairs = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
         let links: Links = pairs.filter(|(from, to)| from != to).collect();
@@ -52,7 +52,7 @@ impl MessageCounter {
         Ok(Some(Self { network, links, at_start }))
     }
 
-    pub(super) fn read(&self) -> Result<u64> {
+    pub(crate) fn read(&self) -> Result<u64> {
         Ok(self.network.delivered_messages(&self.links)?.all - self.at_start)
     }
 
@@ -88,12 +88,12 @@ impl Repetitions {
 
 impl Run<'_> {
     /// Whether the nodes have done nothing but repeat messages since `repeated_messages` had this value.
-    pub(super) fn has_endless_messages(&self, earlier_count: u64) -> bool {
+    pub(crate) fn has_endless_messages(&self, earlier_count: u64) -> bool {
         let limit = self.plan.run_budget.scale(MAX_REPETITIONS).max(MAX_REPETITIONS);
         self.repeated_messages.get() > earlier_count + limit
     }
 
-    pub(super) async fn find_message_loops_during<T>(&self, faults: impl Future<Output = Result<T>>) -> Result<T> {
+    pub(crate) async fn find_message_loops_during<T>(&self, faults: impl Future<Output = Result<T>>) -> Result<T> {
         let plan = self.plan;
         // In other runs, the nodes may be the tiers of an application, with any number of messages for each request.
         let has_quorum = !plan.rounds.is_empty() || (plan.system.info().majority_serves && !plan.runs_test_commands());

@@ -7,8 +7,8 @@ use anyhow::Result;
 use rashomon_core::{NodeId, Time};
 use rashomon_plan::Plan;
 
-use super::Run;
 use crate::clients::RunClient;
+use crate::context::Run;
 
 /// By then, the clients of the workload have connected.
 const FIRST_TEST_AFTER: Duration = Duration::from_millis(500);

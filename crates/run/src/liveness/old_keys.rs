@@ -15,8 +15,8 @@ use tokio::time::Instant;
 use super::overload::{self, Overload};
 use super::recovery::{MAX_ERROR_CHARS, MAX_RETRY_INTERVAL};
 use super::repeated_requests::NewValues;
-use super::{POLL_INTERVAL, Run};
 use crate::clients::{RunClient, WrittenKey, next_timeout, rejection};
+use crate::context::{POLL_INTERVAL, Run};
 
 /// After this time, no further key is tried.
 const TIME_BUDGET: Duration = Duration::from_secs(15);
@@ -50,7 +50,7 @@ struct KeyWriter<'a> {
 
 impl Run<'_> {
     /// Writes to each key once more, and counts those that it has left out. Returns the problem of the first one that stays blocked.
-    pub(super) async fn write_old_keys(&self, state: &mut FinalState) -> Result<Option<NotRecovered>> {
+    pub(crate) async fn write_old_keys(&self, state: &mut FinalState) -> Result<Option<NotRecovered>> {
         let has_leases = self.plan.workload.has_leases();
         // A script lists all writes of its run.
         if (self.plan.script.is_some() && !has_leases) || self.violated.is_requested() {

@@ -8,8 +8,8 @@ use rashomon_sandbox::is_in_virtual_time;
 use rashomon_supervisor::Allowance;
 use tokio::time::{Instant, sleep};
 
-use super::Run;
 use super::retries::Retries;
+use crate::context::Run;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -54,7 +54,7 @@ impl Run<'_> {
 
     /// Repeats an attempt that has failed from `started_at` until its deadline, which is now. `None` in real time, and if the wait
     /// was cut short.
-    pub(super) async fn retry_in_overtime(
+    pub(crate) async fn retry_in_overtime(
         &self,
         started_at: Instant,
         mut attempt: impl AsyncFnMut() -> Result<bool>,

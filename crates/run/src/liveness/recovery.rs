@@ -1,4 +1,4 @@
-//! The phase after the last fault: wait until the cluster accepts a write and returns it.
+//! Sends requests to each node after the last fault, until the cluster accepts a write and returns it.
 //!
 //! The writes are operations of the workload, and are in the history like all others.
 
@@ -6,32 +6,29 @@ use std::time::Duration;
 
 use crate::clients::{RunClient, is_invalid, rejection};
 use anyhow::Result;
-use rashomon_core::{NodeId, list_nodes};
+use rashomon_core::NodeId;
 use rashomon_history::{Call, ErrorCode, Key, MicroOp, Outcome, ProcessId, ReadValue, Returned, Value, shortened};
-use rashomon_plan::{NotRecovered, WaitEnd};
+use rashomon_plan::{NotRecovered, Plan};
 use rashomon_rules::liveness::{Monitor, ServedEverywhere};
 use rashomon_workloads::{Interface, Role};
 use tokio::time::Instant;
 
-use super::final_reads::is_quiet;
 use super::overload::{self, Overload};
-use super::{POLL_INTERVAL, Run};
+use crate::context::{POLL_INTERVAL, Run};
 
 /// How long a cluster may take to recover after a server ended by itself, or after Ctrl-C.
 const BROKEN_DEADLINE: Duration = Duration::from_secs(3);
 /// How long an acknowledged write may stay invisible.
 const RETURN_DEADLINE: Duration = Duration::from_secs(10);
-/// How long a node with a damaged file may take to recover without a repair, in addition to twice its first start.
-const DAMAGED_DEADLINE: Duration = Duration::from_secs(10);
+/// The time limit for one call that shows whether a node has unfinished work.
+const PROBE_DEADLINE: Duration = Duration::from_millis(500);
 /// A generator of the user may have no more writes.
 const MAX_READS_BEFORE_WRITE: usize = 20;
 /// Generators move on to new keys after fewer writes than this.
 const MAX_SKIPPED_WRITES: usize = 2000;
-const BACKLOG_ADVICE: &str =
-    " A node may still be working on requests that have timed out: increase ready_s, or use fewer clients.";
 const SERVED_BEFORE: &str = " Before the first fault, every node served these requests.";
-pub(super) const MAX_ERROR_CHARS: usize = 200;
-pub(super) const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const MAX_ERROR_CHARS: usize = 200;
+pub(crate) const MAX_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of the first lock that is acquired as a write. The workload never gets that far.
 const FIRST_LOCK: u64 = 1_000_000_000;
 
@@ -84,7 +81,7 @@ struct Probe {
 }
 
 /// The progress of a recovery.
-struct Recovery<'a> {
+pub(crate) struct Recovery<'a> {
     run: &'a Run<'a>,
     deadline: Instant,
     served_everywhere: ServedEverywhere,
@@ -102,82 +99,8 @@ struct Recovery<'a> {
     next_lock: u64,
 }
 
-impl Run<'_> {
-    /// Waits until the nodes agree on a leader, serve what they served before, and have no unfinished work. Returns how long that
-    /// took. `first_start` is how long the cluster took to become ready at the beginning, and `workload` has followed the requests
-    /// until now.
-    pub(super) async fn recover(
-        &self,
-        first_start: Duration,
-        workload: &Monitor,
-    ) -> Result<Result<Duration, NotRecovered>> {
-        let started_at = Instant::now();
-        let limit = self.plan.system.info().ready_deadline;
-        let damaged = self.cluster.damaged_nodes();
-        if damaged.is_empty() {
-            return self.recover_intact(first_start, workload).await;
-        }
-        for (repairs, limit) in [(false, limit.min(DAMAGED_DEADLINE + first_start * 2)), (true, limit)] {
-            self.cluster.repair_damaged(repairs)?;
-            if Recovery::new(self, limit, workload)?.await_deadline().await?.is_none() {
-                return Ok(Ok(started_at.elapsed()));
-            }
-        }
-        // A node may refuse to serve with a damaged file. The others must work without it, if the system can do without a node.
-        for node in &damaged {
-            self.cluster.retire(*node)?;
-            self.watch.retire(*node);
-        }
-        let Some(problem) = Recovery::new(self, limit, workload)?.await_deadline().await? else {
-            return Ok(Ok(started_at.elapsed()));
-        };
-        Ok(Err(NotRecovered {
-            problem: format!("{} without {}, which had a damaged file", problem.problem, list_nodes(&damaged)),
-            is_violation: false,
-            ..problem
-        }))
-    }
-
-    /// Whether a server has ended by itself or hangs for good, or the run was stopped. Then long waits make no sense.
-    pub(super) fn is_broken(&self) -> bool {
-        self.stop.is_requested() || self.is_stalled.get() || !self.cluster.unexpected_exits().is_empty()
-    }
-
-    async fn recover_intact(
-        &self,
-        first_start: Duration,
-        workload: &Monitor,
-    ) -> Result<Result<Duration, NotRecovered>> {
-        let started_at = Instant::now();
-        let limit = self.plan.system.info().ready_deadline;
-        let mut recovery = Recovery::new(self, limit, workload)?;
-        let Some(mut problem) = recovery.await_deadline().await? else { return Ok(Ok(started_at.elapsed())) };
-        let (stalls, _) = workload.results();
-        let has_waited = stalls.iter().any(|stall| stall.is_ongoing && matches!(stall.end, Some(WaitEnd::Never(_))));
-        if problem.is_violation && !has_waited {
-            problem.end = self.retry_in_overtime(started_at, async || recovery.try_once().await).await?;
-        }
-        if first_start > limit / 2 && problem.end.is_none_or(WaitEnd::is_late) && !self.is_broken() {
-            problem.details += overload::ADVICE;
-            problem.is_violation = false;
-        }
-        let mut has_backlog = workload.has_long_backlog();
-        if problem.may_need_time && problem.end.is_some_and(WaitEnd::is_late) {
-            // Only now can the nodes show whether they have become slow.
-            let measured_from = Instant::now();
-            Recovery::new(self, limit, workload)?.await_deadline().await?;
-            has_backlog |= workload.had_long_backlog_at(measured_from.elapsed());
-        }
-        if problem.may_need_time && has_backlog {
-            problem.details += BACKLOG_ADVICE;
-            problem.is_violation = false;
-        }
-        Ok(Err(problem))
-    }
-}
-
 impl<'a> Recovery<'a> {
-    fn new(run: &'a Run<'a>, limit: Duration, workload: &Monitor) -> Result<Self> {
+    pub(crate) fn new(run: &'a Run<'a>, limit: Duration, workload: &Monitor) -> Result<Self> {
         let probe = |client| Probe {
             client,
             process: run.workload.process_of_new_client(),
@@ -205,7 +128,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// Returns the problem that is left at the deadline, or nothing as soon as the cluster has recovered.
-    async fn await_deadline(&mut self) -> Result<Option<NotRecovered>> {
+    pub(crate) async fn await_deadline(&mut self) -> Result<Option<NotRecovered>> {
         let run = self.run;
         let started_at = Instant::now();
         let limit = self.deadline - started_at;
@@ -240,7 +163,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// One more attempt at each node, after the deadline. Returns whether the cluster has recovered.
-    async fn try_once(&mut self) -> Result<bool> {
+    pub(crate) async fn try_once(&mut self) -> Result<bool> {
         self.probes.iter_mut().for_each(|probe| probe.first_sent_at = None);
         self.send_requests().await?;
         self.run.watch.poll_now(&Vec::from_iter(NodeId::all(self.run.plan.nodes))).await;
@@ -476,6 +399,18 @@ impl<'a> Recovery<'a> {
             doubt("the health probes (`ready`, `leader`) do not report a working cluster".into(), details)
         })
     }
+}
+
+/// Whether final reads may begin: no node has unfinished work.
+pub(crate) async fn is_quiet(plan: &Plan, readers: &mut [RunClient]) -> bool {
+    let Some(work) = plan.system.abilities().final_reads.unfinished_work() else { return true };
+    for reader in readers {
+        let returned = reader.result_of(&work.read, PROBE_DEADLINE).await;
+        if !returned.is_some_and(|returned| (work.is_finished)(&returned)) {
+            return false;
+        }
+    }
+    true
 }
 
 fn violation(problem: impl Into<String>, details: String) -> NotRecovered {

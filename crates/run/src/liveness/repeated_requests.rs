@@ -9,8 +9,8 @@ use rashomon_core::NodeId;
 use rashomon_history::{Call, MicroOp, ProcessId, Value};
 use rashomon_plan::{Plan, STATELESS_WORKLOADS};
 
-use super::Run;
 use crate::clients::RunClient;
+use crate::context::Run;
 
 /// Values that no workload reaches, and that fit into 32 bits.
 pub(super) struct NewValues {

@@ -9,8 +9,7 @@ use rashomon_history::{Call, ErrorCode, Outcome, Returned, Value};
 use rashomon_plan::Plan;
 use rashomon_rules::liveness::{Monitor, Reply, RequestId};
 
-use super::is_invalid;
-use super::traffic::may_be_local;
+use crate::clients::{is_invalid, may_be_local};
 
 /// Clients give up a little early, so that their outcome arrives in time.
 const SHARE_OF_TIMEOUT: f64 = 0.9;
@@ -42,7 +41,7 @@ impl SentRequest {
 }
 
 impl Liveness {
-    pub(super) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &Plan) -> Self {
         let short_timeout = plan.read_timeout_ms.map(Duration::from_millis);
         Self { monitor: Mutex::new(Some(Monitor::new(plan))), short_timeout }
     }

@@ -13,7 +13,7 @@ const OVERTIME_FACTOR: u32 = 3;
 
 /// The times at which a check is repeated.
 #[derive(Clone, Copy)]
-pub(super) struct Retries {
+pub(crate) struct Retries {
     started_at: Instant,
     limit: Duration,
     attempted_at: Instant,
@@ -21,19 +21,19 @@ pub(super) struct Retries {
 
 impl Retries {
     /// The first attempt starts now.
-    pub(super) fn within(limit: Duration) -> Self {
+    pub(crate) fn within(limit: Duration) -> Self {
         let now = Instant::now();
         Self { started_at: now, limit, attempted_at: now }
     }
 
     /// Extends the limit in virtual time, where waiting is cheap.
-    pub(super) fn with_overtime(self) -> Self {
+    pub(crate) fn with_overtime(self) -> Self {
         let overtime = (self.limit * OVERTIME_FACTOR).clamp(OVERTIME, MAX_OVERTIME);
         if is_in_virtual_time() { Self { limit: self.limit + overtime, ..self } } else { self }
     }
 
     /// Waits for the next attempt. Returns false if the last one started after the limit: only such an attempt proves a failure.
-    pub(super) async fn wait(&mut self) -> bool {
+    pub(crate) async fn wait(&mut self) -> bool {
         let deadline = self.started_at + self.limit;
         if self.attempted_at >= deadline {
             return false;
@@ -45,11 +45,11 @@ impl Retries {
     }
 
     /// The time since the first attempt, rounded up.
-    pub(super) fn elapsed_s(&self) -> u64 {
+    pub(crate) fn elapsed_s(&self) -> u64 {
         self.started_at.elapsed().as_secs() + 1
     }
 
-    pub(super) fn limit_s(&self) -> u64 {
+    pub(crate) fn limit_s(&self) -> u64 {
         self.limit.as_secs()
     }
 }

@@ -11,9 +11,9 @@ use rashomon_plan::{HungShutdown, WaitEnd};
 use rashomon_sandbox::is_in_virtual_time;
 use tokio::time::Instant;
 
-use super::Run;
 use super::retries::Retries;
 use crate::clients::RunClient;
+use crate::context::Run;
 use crate::environment::{OverdueShutdown, STOP_DEADLINE};
 
 /// A node that only fails after this time has waited for its backend.

@@ -19,7 +19,7 @@ use super::overload::Overload;
 use super::overtime::Overtime;
 use super::repeated_requests::{Repeater, can_repeat};
 use super::shutdowns::Shutdowns;
-use super::{POLL_INTERVAL, Run};
+use crate::context::{POLL_INTERVAL, Run};
 
 /// How often the state of the nodes is checked. In virtual time, frequent polls cost more than the requests.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
@@ -31,7 +31,7 @@ const WAIT_WITH_FAILING_DISK: Duration = Duration::from_secs(2);
 const MAX_MILD_DELAY_US: u32 = 100_000;
 const MAX_MILD_LOSS_PER_MILLE: u16 = 50;
 
-pub(super) struct StallWatch<'a> {
+pub(crate) struct StallWatch<'a> {
     run: &'a Run<'a>,
     /// How long the cluster took to become ready at the beginning.
     first_start: Duration,
@@ -51,7 +51,7 @@ pub(super) struct StallWatch<'a> {
 }
 
 impl<'a> StallWatch<'a> {
-    pub(super) fn new(run: &'a Run<'a>, first_start: Duration) -> Self {
+    pub(crate) fn new(run: &'a Run<'a>, first_start: Duration) -> Self {
         Self {
             run,
             first_start,
@@ -66,12 +66,12 @@ impl<'a> StallWatch<'a> {
     }
 
     /// Whether a fault is being postponed.
-    pub(super) fn is_waiting(&self) -> bool {
+    pub(crate) fn is_waiting(&self) -> bool {
         self.waiting_since.get().is_some()
     }
 
     /// Follows the nodes and repeats requests, until `ended` is true.
-    pub(super) async fn run(&self, ended: &watch::Receiver<bool>) -> Result<()> {
+    pub(crate) async fn run(&self, ended: &watch::Receiver<bool>) -> Result<()> {
         let pause = async || {
             // The loops check why the wait has ended.
             let _ = timeout(REFRESH_INTERVAL, ended.clone().wait_for(|ended| *ended)).await;
@@ -125,7 +125,7 @@ impl<'a> StallWatch<'a> {
     }
 
     /// The recovery only sends some types of requests, so the clients go on until all have a response.
-    pub(super) async fn check_at_end(&self) {
+    pub(crate) async fn check_at_end(&self) {
         self.waiting_since.set(Some(self.now()));
         self.await_outcome(Checkpoint::EndOfWorkload).await;
     }
@@ -160,7 +160,7 @@ impl<'a> StallWatch<'a> {
     }
 
     /// Brings the monitor up to date with what only the sandbox knows.
-    pub(super) fn refresh(&self) {
+    pub(crate) fn refresh(&self) {
         let Run { plan, cluster, .. } = self.run;
         let mut disturbance = self.faults.borrow().clone();
         disturbance.may_block |= !self.can_be_healed();
@@ -264,7 +264,7 @@ impl<'a> StallWatch<'a> {
 }
 
 /// Whether requests should still get a response during this fault, if a little later.
-pub(super) fn only_delays(fault: &Fault) -> bool {
+pub(crate) fn only_delays(fault: &Fault) -> bool {
     match fault {
         Fault::Hold(_) | Fault::Clock(_) => true,
         Fault::Disk(disk) => matches!(disk.failure, DiskFailure::SlowSync { us } if us <= MAX_MILD_DELAY_US),

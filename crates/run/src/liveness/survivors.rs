@@ -10,14 +10,14 @@ use rashomon_core::NodeId;
 use rashomon_history::ErrorCode;
 use tokio::time::Instant;
 
-use super::Run;
 use super::overload::Overload;
 use super::recovery::MAX_RETRY_INTERVAL;
 use crate::clients::next_timeout;
+use crate::context::Run;
 
 impl Run<'_> {
     /// The nodes that have not ended, but don't respond within `ready_s`. Empty if no server has ended.
-    pub(super) async fn unrecovered_survivors(&self) -> Result<Vec<NodeId>> {
+    pub(crate) async fn unrecovered_survivors(&self) -> Result<Vec<NodeId>> {
         // A stall is already a finding.
         if self.cluster.unexpected_exits().is_empty() || self.is_stalled.get() {
             return Ok(Vec::new());

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::rule_check::RuleCheck;
-use crate::phases::Run;
+use crate::context::Run;
 use crate::results::RunFolder;
 
 const BLOCK_BYTES: u64 = 128 << 10;

@@ -18,8 +18,8 @@ use rashomon_verdict::statistics::Curve;
 use rashomon_verdict::{Leadership, Remark};
 use tokio::sync::watch;
 
-use super::Run;
-use super::server_checks::Inspection;
+use crate::context::Run;
+use crate::observers::server_checks::Inspection;
 use crate::results::RunFolder;
 use live_check::LiveCheck;
 pub use live_check::VerdictSoFar;
@@ -30,7 +30,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// Disk space that is kept free for the verdict and the report.
 const RESERVED_BYTES: u64 = 4 << 20;
 
-pub(super) struct Monitor {
+pub(crate) struct Monitor {
     check: LiveCheck,
     /// When each query or program last found no violation.
     invariants_held_at: Vec<watch::Receiver<Time>>,
@@ -41,15 +41,15 @@ pub(super) struct Monitor {
 
 /// What a long run adds to its observations.
 #[derive(Default)]
-pub(super) struct LongRunResult {
+pub(crate) struct LongRunResult {
     /// With an excerpt of the history. `None` if the history is one file, which is checked as a whole.
-    pub(super) streamed: Option<(History, Streamed)>,
-    pub(super) curves: Vec<Curve>,
-    pub(super) remark: Option<Remark>,
+    pub(crate) streamed: Option<(History, Streamed)>,
+    pub(crate) curves: Vec<Curve>,
+    pub(crate) remark: Option<Remark>,
 }
 
 impl Monitor {
-    pub(super) fn start(
+    pub(crate) fn start(
         run: &Run<'_>,
         folder: &RunFolder,
         invariants_held_at: Vec<watch::Receiver<Time>>,
@@ -65,7 +65,7 @@ impl Monitor {
         Ok(Self { check: LiveCheck::start(run, folder)?, invariants_held_at, files, reserve })
     }
 
-    pub(super) async fn watch(&self, run: &Run<'_>, inspection: &Inspection) -> Infallible {
+    pub(crate) async fn watch(&self, run: &Run<'_>, inspection: &Inspection) -> Infallible {
         loop {
             let files = Arc::clone(&self.files);
             let time = run.workload.recorder().now();
@@ -101,12 +101,12 @@ impl Monitor {
     }
 
     /// Lets the last lines, the verdict and the report be written, even if the disk is full.
-    pub(super) fn free_reserve(&self) {
+    pub(crate) fn free_reserve(&self) {
         let _ = self.reserve.set_len(0);
     }
 
     /// Waits until the check has reached the end of the history.
-    pub(super) fn finish(self, leaders: &[Leadership]) -> Result<LongRunResult> {
+    pub(crate) fn finish(self, leaders: &[Leadership]) -> Result<LongRunResult> {
         let (excerpt, streamed) = self.check.finish(leaders)?;
         let (resources, rotation) = &mut *self.files.lock().unwrap_or_else(PoisonError::into_inner);
         let curves = streamed.statistics.curves.iter().cloned().chain(resources.take_curves()).collect();

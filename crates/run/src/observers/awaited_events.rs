@@ -10,7 +10,7 @@ use rashomon_disk::Disk;
 use rashomon_nemesis::{CountedOperations, Event, EventPoll, EventSource, FaultKind, Targets};
 use rashomon_sandbox::{Breakpoint, Node, OperationFilter, ReachedOperation};
 
-use super::Run;
+use crate::context::Run;
 
 /// How long a sync waits for the fault that is to hit it.
 const STALL: Duration = Duration::from_millis(250);
@@ -20,7 +20,7 @@ const MAX_BYTES_PER_POLL: u64 = 1 << 20;
 impl Run<'_> {
     /// See [`Nemesis::run`](rashomon_nemesis::Nemesis::run). Lines in logs and new leaders count at any node, other events only at
     /// the targets.
-    pub(super) fn watch_for(&self, event: &Event, targets: Option<Targets>) -> EventPoll<'_> {
+    pub(crate) fn watch_for(&self, event: &Event, targets: Option<Targets>) -> EventPoll<'_> {
         // A fault that pauses clients has no nodes, so the event of any node counts.
         let targets = targets.filter(|targets| !targets.nodes.is_empty());
         let servers = NodeId::all(self.plan.layout().servers);
@@ -107,7 +107,7 @@ impl Run<'_> {
         })
     }
 
-    pub(super) fn leader(&self) -> Option<NodeId> {
+    pub(crate) fn leader(&self) -> Option<NodeId> {
         self.watch.leader().and_then(|index| u16::try_from(index + 1).ok()).map(NodeId)
     }
 }

@@ -1,7 +1,8 @@
 //! Checks the invariants of the user: repeatedly while clients run, and after the final reads.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::clients::Stop;
@@ -15,8 +16,8 @@ use rashomon_verdict::{Goal, GoalId, Required, Signature};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::Run;
-use super::retries::Retries;
+use crate::context::Run;
+use crate::liveness::retries::Retries;
 
 /// How often the last check is tried, and the pause in between. A pool may still have broken connections.
 const FINAL_TRIES: usize = 3;
@@ -25,10 +26,10 @@ const MAX_LISTED_VIOLATIONS: usize = 10;
 const MAX_VIOLATION_CHARS: usize = 300;
 
 /// The invariants of a run, and what their checks have shown so far.
-pub(super) struct Invariants<'a> {
+pub(crate) struct Invariants {
     all: Vec<Progress>,
-    recorder: &'a Recorder,
-    history: &'a Path,
+    recorder: Arc<Recorder>,
+    history: PathBuf,
 }
 
 struct Progress {
@@ -53,8 +54,8 @@ struct Violations {
     late_s: Option<u64>,
 }
 
-impl<'a> Invariants<'a> {
-    pub(super) fn new(invariants: Vec<Invariant>, recorder: &'a Recorder, history: &'a Path) -> Self {
+impl Invariants {
+    pub(crate) fn new(invariants: Vec<Invariant>, recorder: Arc<Recorder>, history: PathBuf) -> Self {
         let progress = |invariant| {
             let last_error = "the run ended before".into();
             Progress {
@@ -71,15 +72,15 @@ impl<'a> Invariants<'a> {
     }
 
     /// For each invariant: the last time at which it is known to have held. Without `every`, that stays zero.
-    pub(super) fn held_at(&self) -> Vec<watch::Receiver<Time>> {
+    pub(crate) fn held_at(&self) -> Vec<watch::Receiver<Time>> {
         self.all.iter().map(|progress| progress.held_at.subscribe()).collect()
     }
 
     /// Checks those with `every` until `phase` has ended.
-    pub(super) async fn check_during<T>(&mut self, phase: impl Future<Output = T>, violated: &Stop) -> T {
+    pub(crate) async fn check_during<T>(&mut self, phase: impl Future<Output = T>, violated: &Stop) -> T {
         let (end, ended) = watch::channel(false);
-        let recorder = self.recorder;
-        let history = self.history;
+        let recorder = &self.recorder;
+        let history = &self.history;
         let repeat = async |progress: &mut Progress| {
             let mut ended = ended.clone();
             while let Some(pause) = progress.invariant.every.filter(|_| progress.violated.is_none()) {
@@ -106,9 +107,9 @@ impl<'a> Invariants<'a> {
         tokio::join!(phase, join_all(self.all.iter_mut().map(repeat))).0
     }
 
-    pub(super) async fn check_at_end(&mut self, run: &Run<'_>) {
-        let recorder = self.recorder;
-        let history = self.history;
+    pub(crate) async fn check_at_end(&mut self, run: &Run<'_>) {
+        let recorder = &self.recorder;
+        let history = &self.history;
         let (mut at_once, mut eventual): (Vec<_>, Vec<_>) =
             self.all.iter_mut().partition(|progress| progress.invariant.within.is_zero());
         // No invariant may gain time because another one waits.
@@ -138,16 +139,16 @@ impl<'a> Invariants<'a> {
     }
 
     /// Checks those with `every` once more. The others only have to hold in a cluster that has recovered.
-    pub(super) async fn check_after_crash(&mut self) {
+    pub(crate) async fn check_after_crash(&mut self) {
         for progress in &mut self.all {
             if progress.invariant.every.is_some() && progress.violated.is_none() {
-                progress.check(false, self.recorder, self.history).await;
+                progress.check(false, &self.recorder, &self.history).await;
             }
         }
     }
 
     /// Each invariant with `every` needs a result during the workload. In a search, one run with such a result is enough.
-    pub(super) fn goals(&self) -> Vec<Goal> {
+    pub(crate) fn goals(&self) -> Vec<Goal> {
         let goal = |Progress { invariant, tried, held, last_error, violated, .. }: &Progress| {
             let reason = match tried {
                 0 => "the run was shorter than `every`".into(),
@@ -160,7 +161,7 @@ impl<'a> Invariants<'a> {
         self.all.iter().filter(|progress| progress.invariant.every.is_some()).map(goal).collect()
     }
 
-    pub(super) fn results(self) -> Vec<CheckResult> {
+    pub(crate) fn results(self) -> Vec<CheckResult> {
         let result = |Progress { invariant, tried, held, held_at_end, last_error, violated, .. }| {
             let held = match invariant.every {
                 _ if !held_at_end => Err(last_error),

@@ -48,7 +48,7 @@ const EVENT_BYTES_MAX: usize = 8 << 20;
 /// The path of the log in the events of the supervisor.
 const LOG_IN_EVENTS: &str = "../node.log";
 /// The sandbox writes a line that begins like this at each start.
-pub(super) const START_MARK: &str = "--- start ";
+pub(crate) const START_MARK: &str = "--- start ";
 
 /// The log of a node, and its sizes over time.
 #[derive(Clone, Serialize, Deserialize)]
@@ -65,18 +65,18 @@ pub(crate) struct Logs {
     /// When the teardown began; `None` if the run was aborted.
     ended_at: Option<Time>,
     /// The kinds of lines before this time are those of a healthy system. Without faults, it is the start of the clients.
-    pub(super) first_fault_at: Time,
+    pub(crate) first_fault_at: Time,
 }
 
 /// Records the sizes of all logs until it is dropped.
-pub(super) struct LogWatch {
+pub(crate) struct LogWatch {
     logs: Arc<Mutex<Vec<Log>>>,
     task: JoinHandle<()>,
 }
 
 impl LogWatch {
     /// `folder` contains the folders of the nodes.
-    pub(super) fn start(folder: &Path, nodes: u16, recorder: &Arc<Recorder>) -> Self {
+    pub(crate) fn start(folder: &Path, nodes: u16, recorder: &Arc<Recorder>) -> Self {
         let log = |node: NodeId| {
             let node = node.to_string();
             Log { path: folder.join(&node).join("node.log"), node, sizes: Vec::new() }
@@ -103,7 +103,7 @@ impl LogWatch {
     }
 
     /// The logs up to now. Later lines are not part of them.
-    pub(super) fn finish(self, recorder: &Recorder) -> Logs {
+    pub(crate) fn finish(self, recorder: &Recorder) -> Logs {
         let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner).clone();
         logs.iter_mut().for_each(|log| log.poll(recorder));
         Logs { all: logs, ended_at: Some(recorder.now()), ..Logs::default() }
@@ -127,24 +127,24 @@ impl Drop for LogWatch {
 
 impl Logs {
     /// The logs have been copied to this folder, which contains the folders of the nodes.
-    pub(super) fn move_to(&mut self, folder: &Path) {
+    pub(crate) fn move_to(&mut self, folder: &Path) {
         self.all.iter_mut().for_each(|log| log.path = folder.join(&log.node).join("node.log"));
     }
 
     /// The size of a node's log before the teardown, in bytes.
-    pub(super) fn size(&self, node: NodeId) -> u64 {
+    pub(crate) fn size(&self, node: NodeId) -> u64 {
         let log = self.all.iter().find(|log| log.node == node.to_string());
         log.and_then(|log| log.sizes.last()).map_or(0, |(_, size)| *size)
     }
 
     /// The time by which the node had written the byte at this offset of its log.
-    pub(super) fn written_by(&self, node: NodeId, offset: u64) -> Option<Time> {
+    pub(crate) fn written_by(&self, node: NodeId, offset: u64) -> Option<Time> {
         let log = self.all.iter().find(|log| log.node == node.to_string())?;
         log.sizes.iter().find(|(_, size)| *size > offset).map(|(time, _)| *time)
     }
 
     /// The lines that the nodes of a violation wrote close to its operations and its faults, in order of time.
-    pub(super) fn around(&self, anomaly: &Anomaly) -> Vec<LogLine> {
+    pub(crate) fn around(&self, anomaly: &Anomaly) -> Vec<LogLine> {
         let operations = &anomaly.operations;
         let missing = anomaly.missing.iter().flat_map(|missing| [&missing.observed_at, &missing.missed_at]);
         let nodes: BTreeSet<&str> = operations
@@ -182,7 +182,7 @@ impl Logs {
 
     /// For each node, the error that it has logged most often since shortly before this time, in order of time. Errors that
     /// a healthy system also logs don't count.
-    pub(super) fn most_frequent_errors(&self, since: Time) -> Vec<LogLine> {
+    pub(crate) fn most_frequent_errors(&self, since: Time) -> Vec<LogLine> {
         let ordinary = self.ordinary_kinds();
         let since = Time(since.0.saturating_sub(FARTHEST_NS));
         let mut lines = Vec::from_iter(self.all.iter().filter_map(|log| log.most_frequent_error(since, &ordinary)));
@@ -192,7 +192,7 @@ impl Logs {
     }
 
     /// Replaces the writes to the logs with their lines, and removes the events of the teardown.
-    pub(super) fn add_to(&mut self, events: &mut Events) {
+    pub(crate) fn add_to(&mut self, events: &mut Events) {
         events.list.retain(|event| self.ended_at.is_none_or(|end| event.time <= end));
         for log in &mut self.all {
             log.use_exact_times(events);

@@ -15,7 +15,8 @@ use rashomon_verdict::{KnownKind, NodeEvent};
 use tokio::task::{JoinError, JoinHandle};
 
 use super::log_times::{Logs, START_MARK};
-use super::{Run, signatures};
+use super::signatures;
+use crate::context::Run;
 use crate::environment::RunningCluster;
 use crate::results::RunFolder;
 
@@ -25,7 +26,7 @@ const MAX_LOG_CHARS: usize = 1200;
 const MAX_LINE_CHARS: usize = 200;
 
 /// Returns whether the machine ran out of disk space, and marks the exits that this explains. The trust rule reports those.
-pub(super) fn blame_full_disk(
+pub(crate) fn blame_full_disk(
     folder: &RunFolder,
     exits: &mut [UnexpectedExit],
     harness_error: Option<&anyhow::Error>,
@@ -46,7 +47,7 @@ pub(super) fn blame_full_disk(
 }
 
 /// Converts earlier instants to times of the history. Those before its start become zero.
-pub(super) fn clock_of_history(recorder: &Recorder) -> impl Fn(Instant) -> Time + use<> {
+pub(crate) fn clock_of_history(recorder: &Recorder) -> impl Fn(Instant) -> Time + use<> {
     let now = Instant::now();
     let duration = recorder.now();
     move |time| {
@@ -56,13 +57,13 @@ pub(super) fn clock_of_history(recorder: &Recorder) -> impl Fn(Instant) -> Time 
 }
 
 /// The calls that our disk has rejected, in the time of the history.
-pub(super) fn rejected_calls(cluster: &RunningCluster, recorder: &Recorder) -> Vec<RejectedCall> {
+pub(crate) fn rejected_calls(cluster: &RunningCluster, recorder: &Recorder) -> Vec<RejectedCall> {
     let calls = cluster.excuses().rejected_calls();
     calls.into_iter().map(|call| call.map_times(clock_of_history(recorder))).collect()
 }
 
 /// The exits that are not reported as crashes, and the restarts, in the time of the history.
-pub(super) fn exits_and_restarts(cluster: &RunningCluster, recorder: &Recorder) -> Vec<NodeEvent> {
+pub(crate) fn exits_and_restarts(cluster: &RunningCluster, recorder: &Recorder) -> Vec<NodeEvent> {
     let in_history = clock_of_history(recorder);
     let convert = |event: RecordedEvent| NodeEvent {
         kind: event.kind,
@@ -75,7 +76,7 @@ pub(super) fn exits_and_restarts(cluster: &RunningCluster, recorder: &Recorder) 
 }
 
 /// The result of the check `crash`, if it found something.
-pub(super) fn check_crashes(
+pub(crate) fn check_crashes(
     plan: &Plan,
     exits: &[UnexpectedExit],
     is_interrupted: bool,
@@ -100,7 +101,7 @@ pub(super) fn check_crashes(
 }
 
 /// What to do if the node may be a job that has finished, and not a server.
-pub(super) fn job_hint(plan: &Plan, exit: &UnexpectedExit) -> Option<String> {
+pub(crate) fn job_hint(plan: &Plan, exit: &UnexpectedExit) -> Option<String> {
     plan.system.abilities().definition.filter(|_| exit.status.success())?.job_hint(plan, exit.node)
 }
 
@@ -116,7 +117,7 @@ fn restart_hint(plan: &Plan, exit: &UnexpectedExit) -> Option<String> {
 }
 
 /// The summary of an exit, and what the machine or the description may have to do with it.
-pub(super) fn with_cause(plan: &Plan, exit: &UnexpectedExit) -> String {
+pub(crate) fn with_cause(plan: &Plan, exit: &UnexpectedExit) -> String {
     let cause = if let Some(hint) = job_hint(plan, exit) {
         format!(": {hint}")
     } else if exit.is_from_outside() {
@@ -154,7 +155,7 @@ fn with_short_paths(line: &str, node: NodeId) -> String {
 }
 
 /// The result of the check `log`, if it found something. Logs that can't be read are skipped.
-pub(super) fn check_logs(
+pub(crate) fn check_logs(
     plan: &Plan,
     folder: &RunFolder,
     logs: &Logs,
@@ -197,7 +198,7 @@ pub(super) fn check_logs(
 }
 
 /// The result of the check `stored data`, if the system has one. Nodes that had a damaged file are left out.
-pub(super) fn check_stored_data(
+pub(crate) fn check_stored_data(
     plan: &Plan,
     folder: &RunFolder,
     statuses: &[Option<NodeStatus>],
@@ -217,11 +218,11 @@ pub(super) fn check_stored_data(
 }
 
 /// Lets the system check its servers while the workload runs.
-pub(super) struct Inspection(Option<JoinHandle<Violation>>);
+pub(crate) struct Inspection(Option<JoinHandle<Violation>>);
 
 impl Inspection {
     /// Runs without faults are left alone, since benchmarks use them.
-    pub(super) fn start(Run { plan, nodes, workload, .. }: &Run<'_>) -> Self {
+    pub(crate) fn start(Run { plan, nodes, workload, .. }: &Run<'_>) -> Self {
         let is_wanted = plan.environment.starts_processes() && !plan.nemesis.is_empty();
         let workload = Arc::clone(workload);
         let inspector = plan.system.abilities().inspector.filter(|_| is_wanted);
@@ -233,16 +234,16 @@ impl Inspection {
         }))
     }
 
-    pub(super) fn has_violation(&self) -> bool {
+    pub(crate) fn has_violation(&self) -> bool {
         self.0.as_ref().is_some_and(JoinHandle::is_finished)
     }
 
-    pub(super) fn stop(&self) {
+    pub(crate) fn stop(&self) {
         self.0.iter().for_each(JoinHandle::abort);
     }
 
     /// An inspection that panicked is an error: it must not count as one that found nothing.
-    pub(super) async fn violation(self) -> Result<Option<Violation>, JoinError> {
+    pub(crate) async fn violation(self) -> Result<Option<Violation>, JoinError> {
         self.stop();
         let Some(task) = self.0 else { return Ok(None) };
         match task.await {

@@ -10,14 +10,14 @@ use rashomon_nemesis::{ActiveFault, FaultKind};
 use rashomon_plan::FaultTarget;
 use rashomon_sandbox::{Links, Node};
 
-use super::Run;
+use crate::context::Run;
 
 const POLL_EVERY: Duration = Duration::from_millis(100);
 /// For this time after a restart, a health probe may still return the status of the process before.
 const MAX_STATUS_AGE: Duration = Duration::from_millis(500);
 
 /// What is known about the starts of the nodes.
-pub(super) struct Starts {
+pub(crate) struct Starts {
     /// The cluster was ready at this time.
     ready_at: Instant,
     /// By node: when the last start began that it has finished.
@@ -25,14 +25,14 @@ pub(super) struct Starts {
 }
 
 impl Starts {
-    pub(super) fn of_ready_cluster() -> Self {
+    pub(crate) fn of_ready_cluster() -> Self {
         Self { ready_at: Instant::now(), finished: RefCell::default() }
     }
 }
 
 impl Run<'_> {
     /// Notes when nodes have finished a start. They may be unavailable later for other reasons.
-    pub(super) async fn follow_starts(&self) -> Infallible {
+    pub(crate) async fn follow_starts(&self) -> Infallible {
         loop {
             self.note_finished_starts();
             tokio::time::sleep(POLL_EVERY).await;
@@ -40,13 +40,13 @@ impl Run<'_> {
     }
 
     /// Whether all these nodes have finished their last start.
-    pub(super) fn are_serving(&self, nodes: &[NodeId]) -> bool {
+    pub(crate) fn are_serving(&self, nodes: &[NodeId]) -> bool {
         self.note_finished_starts();
         nodes.iter().all(|node| self.has_started(*node))
     }
 
     /// Why a fault that starts now does not count; `None` if it does.
-    pub(super) fn objection_to(&self, fault: &ActiveFault) -> Option<String> {
+    pub(crate) fn objection_to(&self, fault: &ActiveFault) -> Option<String> {
         use FaultKind::{Clock, Disk, Hold, Kill, Pause, Power, Stop, Wipe};
         let kind = fault.fault.kind();
         let targets = &fault.targets.nodes;

@@ -1,4 +1,4 @@
-//! What a run of real servers has shown besides its history, and the last phase, which checks both.
+//! Phase 7: check the servers and the history, and write the verdict and the report.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -7,24 +7,27 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_command::{OpenedFiles, masked};
+use rashomon_core::NodeId;
 use rashomon_events::Events;
 use rashomon_history::{History, HistoryError, parse_history, read_history};
 use rashomon_nemesis::QUIET_PERIOD;
-use rashomon_plan::{FinishedRun, Observations, Plan};
+use rashomon_plan::{CheckResult, FinishedRun, Observations, Plan, StallExcuse};
 use rashomon_rules::RunVerdict;
 use rashomon_supervisor::Overrun;
 use rashomon_verdict::{Anomaly, Remark, Signature, VerdictFile};
 use serde::{Deserialize, Serialize};
 
-use super::budget::add_overrun;
-use super::files;
-use super::log_times::Logs;
-use super::long::LongRunResult;
+use super::tear_down::StoppedRun;
+use crate::budget::add_overrun;
 use crate::environment::private_files_remark;
 use crate::loaded::{LoadedFiles, loaded_by};
+use crate::long_run::{LongRunResult, Monitor};
+use crate::observers::log_times::Logs;
+use crate::observers::server_checks;
+use crate::report::files;
 use crate::results::RunFolder;
 
-/// In virtual time, this goes to another process: the time limits of checks mean nothing there.
+/// What a run has shown besides its history. In virtual time, this goes to another process: the time limits of checks mean nothing there.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct UncheckedRun {
     pub(crate) observed: Observations,
@@ -55,6 +58,69 @@ pub(crate) struct ObservedRun {
     pub(crate) events: Events,
     /// It is known after the check, because models are programs, too.
     pub(crate) loaded: LoadedFiles,
+}
+
+impl StoppedRun<'_> {
+    /// Checks the exits, the logs and the stored data of the servers, and completes the observations.
+    pub(super) fn check_servers(
+        &mut self,
+        monitor: Option<Monitor>,
+        folder: &RunFolder,
+        unchecked: &mut UncheckedRun,
+    ) -> Result<()> {
+        self.progress.phase("check");
+        let observed = &mut unchecked.observed;
+        if let Some(monitor) = monitor {
+            unchecked.long_run = monitor.finish(&observed.leaders)?;
+        }
+        // The checks of the servers quote the logs.
+        folder.mask_secrets(1);
+        if server_checks::blame_full_disk(folder, &mut self.exits, self.harness_error.as_ref()) {
+            excuse_waits_for_space(observed);
+        }
+        let log_check = server_checks::check_logs(self.plan, folder, &unchecked.logs, &self.cluster, &self.exits);
+        let checks = [
+            server_checks::check_crashes(self.plan, &self.exits, observed.is_interrupted, &self.recorder),
+            log_check,
+            self.violation.as_ref().map(CheckResult::of_violation),
+            server_checks::check_stored_data(self.plan, folder, &self.statuses, &self.damaged),
+        ];
+        // They come before the checks of the aged data and of the invariants.
+        observed.server_checks.splice(..0, checks.into_iter().flatten());
+        self.complete(observed);
+        Ok(())
+    }
+
+    /// Adds what the cluster and the clients have noted during the run.
+    fn complete(&self, observed: &mut Observations) {
+        let Self { plan, cluster, workload, recorder, used_nodes, .. } = self;
+        observed.clients = workload.clients();
+        observed.clients_started_at = workload.started_at();
+        observed.violated_at = self.violation.as_ref().map(|violation| violation.at).or(observed.violated_at);
+        // A late recovery has only counted for the final reads.
+        if observed.not_recovered.is_some() {
+            observed.recovered_after_ms = None;
+        }
+        observed.harness_error = self.harness_error.as_ref().map(|error| format!("{error:#}"));
+        observed.unexpected_exits = self.exits.iter().map(|exit| server_checks::with_cause(plan, exit)).collect();
+        observed.exits_and_restarts = server_checks::exits_and_restarts(cluster, recorder);
+        observed.failed_helpers = cluster.failed_helpers();
+        observed.rejected_calls = server_checks::rejected_calls(cluster, recorder);
+        observed.idle_nodes = NodeId::all(plan.nodes).filter(|node| !used_nodes.contains(node)).collect();
+        observed.missed_files = cluster.missed_files(used_nodes);
+        observed.bypassed_nodes = workload.traffic.bypassed();
+        observed.used_disk_behavior = &cluster.used_disk_behavior() & &plan.disk_behavior;
+        observed.is_untraced = cluster.is_untraced();
+    }
+}
+
+/// If the disk of the machine was full, a server that seems to hang may only wait for space.
+fn excuse_waits_for_space(observed: &mut Observations) {
+    observed.stalled_majority = None;
+    observed.hung_shutdowns.clear();
+    observed.not_recovered.iter_mut().for_each(|problem| problem.is_violation = false);
+    observed.unrecovered_survivors.clear();
+    observed.stalls.iter_mut().for_each(|stall| stall.excuse = Some(StallExcuse::FullMachine));
 }
 
 impl UncheckedRun {

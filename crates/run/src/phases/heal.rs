@@ -1,12 +1,16 @@
-//! Decides how long clients go on working after the last fault. Many bugs only show in what a healed cluster does next.
+//! Phase 3: end all faults, and let the clients go on working for a while. Many bugs only show in what a healed cluster does next.
 //!
 //! A schedule can't reserve this time: faults wait for events, and nobody knows how long a restart takes.
 
 use std::time::{Duration, Instant};
 
 use rashomon_plan::{AFTER_LAST_FAULT_MS, Plan};
+use tokio::sync::oneshot;
 
-use super::{POLL_INTERVAL, Run};
+use super::run::LONGEST_EXTENSION;
+use crate::clients::Stop;
+use crate::context::{POLL_INTERVAL, Run};
+use crate::liveness::stalls::StallWatch;
 
 /// Clients work for this part of the time limit, up to [`AFTER_LAST_FAULT_MS`].
 const TIME_LIMIT_PART: u64 = 10;
@@ -34,8 +38,35 @@ struct Healing {
 }
 
 impl Run<'_> {
+    /// Asks the nemesis to end its faults, and returns when the clients may stop.
+    pub(super) async fn heal(
+        &self,
+        end_faults: &Stop,
+        last_fault_end: oneshot::Receiver<Option<tokio::time::Instant>>,
+        stalls: &StallWatch<'_>,
+    ) {
+        let plan = self.plan;
+        end_faults.request();
+        let last_fault_end = last_fault_end.await;
+        // The verdict is certain, and a livelock would make each further second expensive.
+        if self.is_stalled.get() {
+            return;
+        }
+        if let Ok(Some(ended_at)) = last_fault_end
+            && plan.works_after_faults()
+        {
+            self.work_after_faults(ended_at.into_std()).await;
+        }
+        if (plan.is_shrunk || plan.script.is_some()) && plan.has_invariants() {
+            // An invariant may wait for work in the background, which had this time in the run that was shrunk.
+            tokio::time::sleep(Duration::from_millis(AFTER_LAST_FAULT_MS)).await;
+        }
+        self.reach_min_successes().await;
+        stalls.check_at_end().await;
+    }
+
     /// Returns when clients have worked for long enough after the last fault. All faults must have ended.
-    pub(super) async fn work_after_faults(&self, fault_ended_at: Instant) {
+    async fn work_after_faults(&self, fault_ended_at: Instant) {
         let mut limits = Limits::of(self.plan);
         loop {
             // Such a node may never come back. The next phase deals with it.
@@ -49,6 +80,18 @@ impl Run<'_> {
                 return;
             }
             self.workload.last_values.protect();
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// On a busy machine the clients get more time, until enough operations have succeeded.
+    async fn reach_min_successes(&self) {
+        let limit = Duration::from_millis(self.plan.time_limit_ms);
+        let give_up = Instant::now() + limit.min(LONGEST_EXTENSION);
+        let needs_more = || self.workload.counts.read()[0] < rashomon_rules::min_successes(self.plan);
+        // Without any server, further requests can only fail.
+        let has_server = || self.plan.nodes > 1 || self.cluster.unexpected_exits().is_empty();
+        while needs_more() && has_server() && Instant::now() < give_up {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }

@@ -1,15 +1,18 @@
-//! The last requests of a run: read everything once more, at every node.
+//! Phase 5: read every key at every node until the replicas agree, and check the invariants of the user.
 
 use std::time::Duration;
 
-use crate::clients::RunClient;
 use anyhow::Result;
 use rashomon_core::NodeId;
-use rashomon_plan::Plan;
+use rashomon_plan::Observations;
 use tokio::time::Instant;
 
-use super::faults::warm_up;
-use super::{POLL_INTERVAL, Run};
+use super::run::warm_up;
+use crate::context::{POLL_INTERVAL, Run};
+use crate::environment::AgedKeys;
+use crate::liveness::recovery::is_quiet;
+use crate::observers::invariants::Invariants;
+use crate::test_commands::Tests;
 
 /// The time limit for all final reads of all nodes.
 const FINAL_READS_DEADLINE: Duration = Duration::from_secs(15);
@@ -19,12 +22,55 @@ const FINAL_READS_TIMEOUTS: u32 = 10;
 const LONG_RUN_PART: u64 = 4;
 /// The time limit if the cluster did not recover.
 const BROKEN_READS_DEADLINE: Duration = Duration::from_secs(2);
-/// The time limit for one call that shows whether a node has unfinished work.
-const PROBE_DEADLINE: Duration = Duration::from_millis(500);
 
 impl Run<'_> {
+    /// With test commands, their checks take the place of the final reads.
+    pub(super) async fn read(
+        &self,
+        tests: Option<&Tests<'_>>,
+        aged_keys: &AgedKeys,
+        invariants: &mut Invariants,
+        observed: &mut Observations,
+    ) -> Result<()> {
+        let has_recovered = observed.recovered_after_ms.is_some();
+        if let Some(tests) = tests {
+            if has_recovered {
+                self.progress.phase("last tests");
+                self.watch.slow_down();
+                tests.check().await?;
+                invariants.check_at_end(self).await;
+            }
+            return Ok(());
+        }
+
+        self.progress.phase("final reads");
+        if !has_recovered {
+            observed.final_reads = self.final_reads(false, &[]).await?;
+            if !self.cluster.unexpected_exits().is_empty() {
+                invariants.check_after_crash().await;
+            }
+            return Ok(());
+        }
+
+        let Observations { final_state, final_reads, server_checks, not_recovered, .. } = observed;
+        self.let_replicas_catch_up().await?;
+        final_state.rejecting_followers = self.rejecting_followers().await?;
+        *final_reads = self.final_reads(true, &final_state.rejecting_followers).await?;
+        self.compare_replicas(final_state).await?;
+        self.watch.slow_down();
+        let aged_reads = self.check_aged_keys(aged_keys, &final_state.rejecting_followers).await?;
+        final_reads.0 += aged_reads.completed;
+        final_reads.1 += aged_reads.wanted;
+        server_checks.extend(aged_reads.result);
+        invariants.check_at_end(self).await;
+        if let Some(problem) = self.write_old_keys(final_state).await? {
+            *not_recovered = Some(problem);
+        }
+        Ok(())
+    }
+
     /// Reads every object at every node but these followers. Returns how many reads succeeded, and how many there were.
-    pub(super) async fn final_reads(&self, is_settled: bool, followers: &[NodeId]) -> Result<(u64, u64)> {
+    async fn final_reads(&self, is_settled: bool, followers: &[NodeId]) -> Result<(u64, u64)> {
         let Self { plan, workload, .. } = self;
         let _following = self.progress.follow(workload);
         let readers = warm_up(plan, self.readers_without(followers)?).await?;
@@ -49,22 +95,4 @@ impl Run<'_> {
             workload.final_reads(self.readers()?, deadline, drain_timeout, |read| plan.is_read_last(read)).await?;
         Ok((completed + last_completed, wanted + last_wanted))
     }
-
-    /// One reader for each node that receives the final reads.
-    pub(super) fn readers(&self) -> Result<Vec<RunClient>> {
-        let client_nodes = self.plan.layout().client_nodes.into_iter().filter(|node| !self.watch.is_retired(*node));
-        client_nodes.map(|assigned_node| RunClient::reader(self.plan, assigned_node, &self.nodes)).collect()
-    }
-}
-
-/// Whether final reads may begin: no node has unfinished work.
-pub(super) async fn is_quiet(plan: &Plan, readers: &mut [RunClient]) -> bool {
-    let Some(work) = plan.system.abilities().final_reads.unfinished_work() else { return true };
-    for reader in readers {
-        let returned = reader.result_of(&work.read, PROBE_DEADLINE).await;
-        if !returned.is_some_and(|returned| (work.is_finished)(&returned)) {
-            return false;
-        }
-    }
-    true
 }

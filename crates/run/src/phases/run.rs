@@ -1,4 +1,4 @@
-//! The phase in which clients send requests while the nemesis injects faults.
+//! Phase 2: clients send requests while the nemesis injects faults.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,68 +8,61 @@ use crate::clients::{ClientPauses, RunClient, Stop};
 use anyhow::{Context, Result};
 use rashomon_core::{NodeId, Time};
 use rashomon_nemesis::{Nemesis, ScheduledFault};
-use rashomon_plan::Plan;
+use rashomon_plan::{Observations, Plan};
+use rashomon_rules::liveness::Monitor;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::rounds::Player;
-use super::stalls::StallWatch;
-use super::test_commands::Tests;
-use super::{POLL_INTERVAL, Run};
+use crate::context::{POLL_INTERVAL, Run};
+use crate::liveness::stalls::StallWatch;
+use crate::observers::invariants::Invariants;
+use crate::rounds::Player;
+use crate::test_commands::Tests;
 
 /// How much longer than planned a run may take on a busy machine.
-const LONGEST_EXTENSION: Duration = Duration::from_secs(30);
+pub(super) const LONGEST_EXTENSION: Duration = Duration::from_secs(30);
 /// Quiet periods don't count toward the time limit, up to this total. A program may ask for a whole day.
 const MAX_QUIET_EXTENSION: Duration = Duration::from_secs(60);
 /// How soon a server that refuses a damaged file gets it back.
 const REPAIR_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Run<'_> {
-    /// Runs the clients while the nemesis follows its schedule, and for some time after it. When this returns, all faults are healed, whatever the
-    /// clients do. Returns the time at which a violation ended the phase, if one did.
-    pub(super) async fn drive_under_faults(
+    /// Runs the workload and the faults, and checks the invariants meanwhile. Returns the monitor that has followed the requests.
+    pub(super) async fn run_and_heal(
         &self,
         tests: Option<&Tests<'_>>,
         first_start: Duration,
-    ) -> Result<Option<Time>> {
-        let Self { plan, cluster, nodes, workload, stop, progress, .. } = self;
+        invariants: &mut Invariants,
+        observed: &mut Observations,
+    ) -> Result<Monitor> {
+        self.progress.phase("run");
+        if let Some(tests) = tests {
+            tests.run_first().await?;
+        }
+        // A debug build would copy this large future at each call, and overflow the small stack of a test thread.
+        let faults = Box::pin(self.drive_under_faults(tests, first_start));
+        let faults = self.find_message_loops_during(faults);
+        let driven = invariants.check_during(faults, &self.violated).await;
+        let requests = self.workload.liveness.finish();
+        (observed.stalls, observed.unrepeated_request) = requests.results();
+        if observed.stalls.iter().any(|stall| stall.is_ongoing && stall.is_proven_hang()) {
+            self.is_stalled.set(true);
+        }
+        observed.stopped_at = driven?;
+        Ok(requests)
+    }
+
+    /// Runs the clients while the nemesis follows its schedule, and for some time after it. When this returns, all faults are healed, whatever the
+    /// clients do. Returns the time at which a violation ended the phase, if one did.
+    async fn drive_under_faults(&self, tests: Option<&Tests<'_>>, first_start: Duration) -> Result<Option<Time>> {
+        let Self { plan, nodes, workload, stop, progress, .. } = self;
         let _following = progress.follow(workload);
         let pauses = ClientPauses::default();
         let stalls = &StallWatch::new(self, first_start);
-        let injector = cluster.injector(plan, pauses.clone())?;
-        let servers = plan.layout().servers;
-        let observed_plan = Plan::clone(plan);
-        let observed = Arc::clone(workload);
-        let nemesis = Nemesis::new(plan.schedule.clone(), servers, injector, workload.recorder()).with_observer(
-            Box::new(move |active, since| {
-                observed.traffic.effect(&observed_plan, active.fault.kind(), &active.targets, since)
-            }),
-        );
-        let nemesis = nemesis.with_target_check(|fault| self.objection_to(fault)).with_stall_check(stalls);
-        let quiet = self.assertions.quiet_periods();
-        let exclusions = plan.system.abilities().configuration.exclusions(plan);
-        let nemesis = nemesis.with_quiet_periods(quiet.clone()).with_exclusions(exclusions);
-        let mut current = nemesis.current();
+        let nemesis = self.nemesis(&pauses, stalls)?;
         let (healed, last_fault_end) = oneshot::channel();
-        // It ends with the nemesis, which first ends all faults.
-        let follow_faults = async {
-            let mut changed_at = None;
-            self.budget.set_nemesis_running(true);
-            while current.changed().await.is_ok() {
-                progress.fault(&current.borrow());
-                self.budget.set_faults(!current.borrow().is_empty());
-                workload.traffic.mark_fault();
-                changed_at = Some(Instant::now());
-            }
-            self.budget.set_faults(false);
-            self.budget.set_nemesis_running(false);
-            // The run may have ended already.
-            let _ = healed.send(changed_at);
-        };
-        // A single server counts as the leader, even if it does not say so.
-        let only_server = (self.plan.layout().servers == 1).then_some(NodeId(1));
-        let leader = || std::future::ready(only_server.or_else(|| self.leader()));
+        let follow_faults = self.follow_faults(nemesis.current(), healed);
         let delay = nemesis.delay();
         let pending = nemesis.pending();
         let (end, ended) = watch::channel(false);
@@ -84,23 +77,7 @@ impl Run<'_> {
                 // The last round has ended.
                 () = end_faults.requested() => {}
             }
-            end_faults.request();
-            let last_fault_end = last_fault_end.await;
-            // The verdict is certain, and a livelock would make each further second expensive.
-            if self.is_stalled.get() {
-                return;
-            }
-            if let Ok(Some(ended_at)) = last_fault_end
-                && plan.works_after_faults()
-            {
-                self.work_after_faults(ended_at.into_std()).await;
-            }
-            if (plan.is_shrunk || plan.script.is_some()) && plan.has_invariants() {
-                // An invariant may wait for work in the background, which had this time in the run that was shrunk.
-                tokio::time::sleep(Duration::from_millis(rashomon_plan::AFTER_LAST_FAULT_MS)).await;
-            }
-            self.reach_min_successes().await;
-            stalls.check_at_end().await;
+            self.heal(end_faults, last_fault_end, stalls).await;
         };
         let timing = async move {
             let stopped_at = tokio::select! {
@@ -126,17 +103,10 @@ impl Run<'_> {
             // Without its clients, the run shows nothing more.
             driven.inspect_err(|_| stop.request())
         };
-        let breaking = async {
-            if !plan.rounds.is_empty() {
-                return Player::new(self, nemesis, end_faults).play().await;
-            }
-            nemesis.run(leader, |event, targets| self.watch_for(event, targets), end_faults.requested()).await?;
-            Ok(())
-        };
         let recorder = workload.recorder();
         let ((), broken, driven, repeated, (), stopped_at) = tokio::join!(
-            quiet.follow(&recorder, end_faults.requested()),
-            breaking,
+            self.assertions.quiet_periods().follow(&recorder, end_faults.requested()),
+            self.inject_faults(nemesis, end_faults),
             driving,
             async { stalls.run(&ended).await.inspect_err(|_| stop.request()) },
             follow_faults,
@@ -147,6 +117,50 @@ impl Run<'_> {
         broken.context("breaking the cluster")?;
         repeated.context("repeating a request that had no response")?;
         driven.map(|()| stopped_at)
+    }
+
+    fn nemesis<'a>(&'a self, pauses: &ClientPauses, stalls: &'a StallWatch<'_>) -> Result<Nemesis<'a>> {
+        let Self { plan, cluster, workload, .. } = self;
+        let injector = cluster.injector(plan, pauses.clone())?;
+        let servers = plan.layout().servers;
+        let observed_plan = Plan::clone(plan);
+        let observed = Arc::clone(workload);
+        Ok(Nemesis::new(plan.schedule.clone(), servers, injector, workload.recorder())
+            .with_observer(Box::new(move |active, since| {
+                observed.traffic.effect(&observed_plan, active.fault.kind(), &active.targets, since)
+            }))
+            .with_target_check(|fault| self.objection_to(fault))
+            .with_stall_check(stalls)
+            .with_quiet_periods(self.assertions.quiet_periods().clone())
+            .with_exclusions(plan.system.abilities().configuration.exclusions(plan)))
+    }
+
+    /// Plays the rounds, or follows the schedule. After `end_faults`, it heals all faults and returns.
+    async fn inject_faults(&self, nemesis: Nemesis<'_>, end_faults: &Stop) -> Result<()> {
+        if !self.plan.rounds.is_empty() {
+            return Player::new(self, nemesis, end_faults).play().await;
+        }
+        // A single server counts as the leader, even if it does not say so.
+        let only_server = (self.plan.layout().servers == 1).then_some(NodeId(1));
+        let leader = || std::future::ready(only_server.or_else(|| self.leader()));
+        nemesis.run(leader, |event, targets| self.watch_for(event, targets), end_faults.requested()).await?;
+        Ok(())
+    }
+
+    /// Passes each change of the active faults on, until the nemesis has ended. Then `healed` gets the time of the last change.
+    async fn follow_faults(&self, mut current: watch::Receiver<String>, healed: oneshot::Sender<Option<Instant>>) {
+        let mut changed_at = None;
+        self.budget.set_nemesis_running(true);
+        while current.changed().await.is_ok() {
+            self.progress.fault(&current.borrow());
+            self.budget.set_faults(!current.borrow().is_empty());
+            self.workload.traffic.mark_fault();
+            changed_at = Some(Instant::now());
+        }
+        self.budget.set_faults(false);
+        self.budget.set_nemesis_running(false);
+        // The run may have ended already.
+        let _ = healed.send(changed_at);
     }
 
     /// Never returns. After an error, the recovery tries again and reports it.
@@ -185,18 +199,6 @@ impl Run<'_> {
         let limit = Duration::from_millis(schedule.entries.iter().map(max_ms).fold(0, u64::saturating_add));
         // If the nemesis has ended, so have its faults.
         let _ = tokio::time::timeout(limit + LONGEST_EXTENSION, pending.wait_for(|count| *count == 0)).await;
-    }
-
-    /// On a busy machine the clients get more time, until enough operations have succeeded.
-    async fn reach_min_successes(&self) {
-        let limit = Duration::from_millis(self.plan.time_limit_ms);
-        let give_up = Instant::now() + limit.min(LONGEST_EXTENSION);
-        let needs_more = || self.workload.counts.read()[0] < rashomon_rules::min_successes(self.plan);
-        // Without any server, further requests can only fail.
-        let has_server = || self.plan.nodes > 1 || self.cluster.unexpected_exits().is_empty();
-        while needs_more() && has_server() && Instant::now() < give_up {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
     }
 }
 

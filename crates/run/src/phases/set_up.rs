@@ -1,4 +1,4 @@
-//! The first phase: start the nodes, wait until they are a cluster, and try a client.
+//! Phase 1: start the nodes, wait until they are a cluster, and try a client.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -12,14 +12,16 @@ use rashomon_plan::{HealthProbe, Hosts, Plan};
 use rashomon_sandbox::{Inside, last_lines};
 use tokio::time::Instant;
 
-use super::budget::{BudgetWatch, describe_overrun};
-use super::log_times::LogWatch;
-use super::server_checks::job_hint;
-use super::watch_nodes::Watch;
-use super::working_nodes::Starts;
-use super::{POLL_INTERVAL, Progress, Run};
+use super::UncheckedRun;
 use crate::assertions::AssertionWatch;
-use crate::environment::{DataArchive, RunningCluster};
+use crate::budget::{BudgetWatch, describe_overrun};
+use crate::context::{POLL_INTERVAL, Run};
+use crate::environment::{AgedKeys, DataArchive, RunningCluster};
+use crate::observers::log_times::LogWatch;
+use crate::observers::progress::Progress;
+use crate::observers::server_checks::job_hint;
+use crate::observers::watch_nodes::Watch;
+use crate::observers::working_nodes::Starts;
 use crate::results::RunFolder;
 
 /// How long servers may take to open their ports before they are first listed, and between two polls.
@@ -28,9 +30,40 @@ const PORTS_EVERY: Duration = Duration::from_secs(2);
 const NEXT_PORT: Duration = Duration::from_secs(10);
 const NEXT_PORT_PART: u32 = 6;
 
+/// The cluster before the first fault. Later phases compare it with this.
+pub(super) struct Baseline {
+    /// How long the cluster took to become ready.
+    pub(super) ready_after: Duration,
+    pub(super) aged_keys: AgedKeys,
+}
+
+/// Starts the cluster, and gives it its initial data.
+pub(super) async fn set_up<'a>(
+    plan: &'a Plan,
+    folder: &RunFolder,
+    inside: Option<&Inside>,
+    stop: &'a Stop,
+    progress: &'a Progress,
+    unchecked: &mut UncheckedRun,
+) -> Result<(Run<'a>, Baseline)> {
+    progress.phase("set up");
+    let archive = DataArchive::take(folder.path()).context("reading the initial data")?;
+    let (mut run, ready_after) = Run::start(plan, folder, archive.as_ref(), inside, stop, progress).await?;
+    // The command may ask the server.
+    if !plan.starts_nodes_in_round() {
+        unchecked.system_version = run.read_version(folder).await?;
+    }
+    let (aged_keys, failed_write) = match archive {
+        Some(archive) => (archive.into_aged_keys(), None),
+        None => run.age_in_run().await?,
+    };
+    unchecked.observed.aging_error = failed_write.map(|write| write.to_string());
+    Ok((run, Baseline { ready_after, aged_keys }))
+}
+
 impl<'a> Run<'a> {
     /// Starts the cluster, and waits until it is ready. Returns how long that took.
-    pub(super) async fn set_up(
+    pub(crate) async fn start(
         plan: &'a Plan,
         folder: &RunFolder,
         archive: Option<&DataArchive>,
@@ -38,16 +71,9 @@ impl<'a> Run<'a> {
         stop: &'a Stop,
         progress: &'a Progress,
     ) -> Result<(Self, Duration)> {
-        if let Some(definition) = plan.system.abilities().definition.filter(|_| plan.hosts.is_none()) {
-            definition.notices().iter().for_each(|notice| progress.notice(notice));
-        }
+        show_notices(plan, progress);
         let violated = Stop::default();
-        let assertions = AssertionWatch::start(&folder.nodes(), plan.nodes, violated.clone());
-        let assertions = assertions.context("creating the folders for assertions")?;
-        // A kept failure may be in the start of a server.
-        if plan.is_shrunk {
-            assertions.mark_start();
-        }
+        let assertions = watch_assertions(plan, folder, &violated)?;
         let cluster = RunningCluster::start(plan, &folder.nodes(), archive, inside, stop).await;
         let cluster = cluster.context("setting up the cluster").map_err(|error| assertions.explain(error))?;
         let budget = BudgetWatch::start(plan, &cluster, stop)?;
@@ -117,11 +143,11 @@ impl<'a> Run<'a> {
     }
 
     /// The version that the system's command prints, if it has one.
-    pub(super) async fn read_version(&self, folder: &RunFolder) -> Result<Option<String>> {
+    async fn read_version(&self, folder: &RunFolder) -> Result<Option<String>> {
         self.cluster.read_version(self.plan, &folder.nodes()).await.context("running the command in `version`")
     }
 
-    pub(super) async fn wait_until(&self, holds: impl Fn(&Watch) -> bool) -> Result<()> {
+    pub(crate) async fn wait_until(&self, holds: impl Fn(&Watch) -> bool) -> Result<()> {
         let started_at = Instant::now();
         let deadline = self.plan.system.info().ready_deadline;
         let mut give_up = started_at + deadline;
@@ -204,6 +230,22 @@ impl<'a> Run<'a> {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+fn show_notices(plan: &Plan, progress: &Progress) {
+    if let Some(definition) = plan.system.abilities().definition.filter(|_| plan.hosts.is_none()) {
+        definition.notices().iter().for_each(|notice| progress.notice(notice));
+    }
+}
+
+fn watch_assertions(plan: &Plan, folder: &RunFolder, violated: &Stop) -> Result<AssertionWatch> {
+    let assertions = AssertionWatch::start(&folder.nodes(), plan.nodes, violated.clone());
+    let assertions = assertions.context("creating the folders for assertions")?;
+    // A kept failure may be in the start of a server.
+    if plan.is_shrunk {
+        assertions.mark_start();
+    }
+    Ok(assertions)
 }
 
 /// Reports a rejected login or certificate now. Otherwise the run would wait for the cluster until the deadline.

@@ -7,7 +7,7 @@ use anyhow::Result;
 use rashomon_history::{Call, Returned};
 use tokio::time::{Instant, sleep};
 
-use super::Run;
+use crate::context::Run;
 
 /// If no result changes for this long, no replica is catching up any more.
 const QUIET: Duration = Duration::from_secs(3);
@@ -17,13 +17,13 @@ const MAX_FAILURES: u32 = 3;
 
 impl Run<'_> {
     /// Whether a final read may reach a replica that lags. The reads of our own systems never do.
-    pub(super) fn may_read_from_replicas(&self) -> bool {
+    pub(crate) fn may_read_from_replicas(&self) -> bool {
         self.plan.system.simulator().is_none() && self.plan.workload.may_read_from_replicas()
     }
 
     /// Repeats the final reads, without recording them, until all nodes agree and have all acknowledged changes, or until
     /// nothing changes any more.
-    pub(super) async fn let_replicas_catch_up(&self) -> Result<()> {
+    pub(crate) async fn let_replicas_catch_up(&self) -> Result<()> {
         let plan = self.plan;
         if let Some(time) = plan.system.abilities().final_reads.settle_time(plan) {
             sleep(time).await;

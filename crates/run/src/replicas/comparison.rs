@@ -11,10 +11,10 @@ use rashomon_plan::{Divergence, FinalState};
 use rashomon_workloads::RequestedConsistency;
 use tokio::time::Instant;
 
-use super::Run;
-use super::overload::{self, Overload};
-use super::recovery::MAX_RETRY_INTERVAL;
 use crate::clients::{RunClient, hash_of_data};
+use crate::context::Run;
+use crate::liveness::overload::{self, Overload};
+use crate::liveness::recovery::MAX_RETRY_INTERVAL;
 
 /// If each read goes to a random one of five replicas, this many miss one of them about once in a million times.
 const AGREEING_READS: usize = 60;
@@ -46,7 +46,7 @@ struct Sample {
 
 impl Run<'_> {
     /// Waits until the nodes agree on the final reads in which they have differed.
-    pub(super) async fn compare_replicas(&self, state: &mut FinalState) -> Result<()> {
+    pub(crate) async fn compare_replicas(&self, state: &mut FinalState) -> Result<()> {
         let Self { plan, workload, .. } = self;
         let has_own_rule = plan.system.abilities().final_reads.settle_time(plan).is_some();
         let has_replicas = plan.layout().servers > 1 && self.may_read_from_replicas();

@@ -7,8 +7,8 @@ use rashomon_core::NodeId;
 use rashomon_history::Outcome;
 use tokio::time::sleep;
 
-use super::Run;
 use crate::clients::RunClient;
+use crate::context::Run;
 
 /// An election may be in progress, or a follower may not know its result yet.
 const MAX_ROUNDS: usize = 10;
@@ -16,7 +16,7 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(300);
 
 impl Run<'_> {
     /// The nodes that reject reads as followers do, while exactly one node serves them.
-    pub(super) async fn rejecting_followers(&self) -> Result<Vec<NodeId>> {
+    pub(crate) async fn rejecting_followers(&self) -> Result<Vec<NodeId>> {
         let rejections = &self.workload.rejections;
         let mut followers = Vec::new();
         if !self.plan.layout().client_nodes.into_iter().any(|node| rejections.may_be_follower(node)) {
@@ -49,7 +49,7 @@ impl Run<'_> {
         Ok(followers)
     }
 
-    pub(super) fn readers_without(&self, followers: &[NodeId]) -> Result<Vec<RunClient>> {
+    pub(crate) fn readers_without(&self, followers: &[NodeId]) -> Result<Vec<RunClient>> {
         let mut readers = self.readers()?;
         readers.retain(|reader| !followers.contains(&reader.node_id()));
         Ok(readers)

@@ -8,7 +8,7 @@ use rashomon_plan::Plan;
 use rashomon_trail::Tracer;
 use rashomon_verdict::{KnownKind, NodeEvent, Verdict};
 
-use super::ObservedRun;
+use crate::phases::ObservedRun;
 use crate::results::RunFolder;
 
 /// So many violations get a trail, besides the first one of each kind. Each trail searches all events.

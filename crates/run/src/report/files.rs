@@ -10,8 +10,8 @@ use rashomon_report::{ReportInput, render};
 use rashomon_sandbox::Inside;
 use rashomon_verdict::{Verdict, VerdictFile};
 
-use super::POLL_INTERVAL;
 use crate::LoadedFiles;
+use crate::context::POLL_INTERVAL;
 use crate::environment::RunningCluster;
 use crate::plan_file::PlanOfRun;
 use crate::results::{RunFolder, write_bytes, write_file, write_json};
@@ -23,7 +23,7 @@ const FULL_DISK_DEADLINE: Duration = Duration::from_secs(10);
 const AFTER_VIOLATION_MS: u64 = 3000;
 
 /// Writes the plan, the verdict and the report of a real run, and frees disk space.
-pub(super) fn save_real(
+pub(crate) fn save_real(
     run: &FinishedRun,
     verdict: &VerdictFile,
     loaded: &LoadedFiles,
@@ -69,7 +69,7 @@ pub(crate) fn save_simulated(run: &FinishedRun, verdict: &VerdictFile, folder: &
 }
 
 /// Repeats a write for some seconds: a full disk may soon have space again.
-pub(super) fn retry_write<E>(write: impl Fn() -> Result<(), E>) -> Result<(), E> {
+pub(crate) fn retry_write<E>(write: impl Fn() -> Result<(), E>) -> Result<(), E> {
     let start = Instant::now();
     loop {
         match write() {
@@ -80,7 +80,7 @@ pub(super) fn retry_write<E>(write: impl Fn() -> Result<(), E>) -> Result<(), E>
 }
 
 /// Details of the environment that may explain differences between runs.
-pub(super) fn environment_rows(
+pub(crate) fn environment_rows(
     plan: &Plan,
     cluster: &RunningCluster,
     inside: Option<&Inside>,

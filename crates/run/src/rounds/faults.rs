@@ -9,7 +9,7 @@ use rashomon_sandbox::{Links, VirtualLinks};
 
 use super::Player;
 use super::waits::ReachedEvent;
-use crate::phases::stalls::only_delays;
+use crate::liveness::stalls::only_delays;
 
 impl Player<'_> {
     /// Without a node, the fault hits all nodes.

@@ -9,7 +9,7 @@ use rashomon_workloads::{QUEUE, TOTAL_QUEUE};
 
 use super::Player;
 use super::requests::Wait;
-use crate::phases::stalls::only_delays;
+use crate::liveness::stalls::only_delays;
 
 impl Player<'_> {
     /// Whether only a bug can keep the connected nodes from accepting a write.

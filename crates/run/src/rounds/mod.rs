@@ -16,22 +16,22 @@ use rashomon_nemesis::{EventPoll, Nemesis};
 use rashomon_plan::{Plan, PlayedRound, StalledMajority, StepIndex};
 use tokio::time::Instant;
 
-use super::Run;
 use crate::clients::Stop;
+use crate::context::Run;
 use waits::{Failovers, ReachedEvent};
 
 /// What the rounds add to the observations of a run.
 #[derive(Default)]
-pub(super) struct RoundLog {
-    pub(super) rounds: Vec<PlayedRound>,
-    pub(super) stalled_majority: Option<StalledMajority>,
+pub(crate) struct RoundLog {
+    pub(crate) rounds: Vec<PlayedRound>,
+    pub(crate) stalled_majority: Option<StalledMajority>,
     /// The time limit waits meanwhile, because the end of the faults would hide the stall.
-    pub(super) is_confirming_stall: bool,
+    pub(crate) is_confirming_stall: bool,
 }
 
 impl RoundLog {
     /// Adds the steps whose results have only come after their round.
-    pub(super) fn add_missed_steps(&mut self, plan: &Plan, steps: &[StepIndex]) {
+    pub(crate) fn add_missed_steps(&mut self, plan: &Plan, steps: &[StepIndex]) {
         for step in steps {
             if let Some(round) = self.rounds.get_mut(step.round) {
                 miss(plan, round, *step);
@@ -45,7 +45,7 @@ fn miss(plan: &Plan, round: &mut PlayedRound, step: StepIndex) {
     round.is_complete &= !plan.requires(step);
 }
 
-pub(super) struct Player<'a> {
+pub(crate) struct Player<'a> {
     run: &'a Run<'a>,
     nemesis: Nemesis<'a>,
     /// Requested at the time limit, by Ctrl-C, and when further rounds would show nothing.
@@ -83,7 +83,7 @@ pub(super) struct Player<'a> {
 }
 
 impl<'a> Player<'a> {
-    pub(super) fn new(run: &'a Run<'a>, nemesis: Nemesis<'a>, end: &'a Stop) -> Self {
+    pub(crate) fn new(run: &'a Run<'a>, nemesis: Nemesis<'a>, end: &'a Stop) -> Self {
         Self {
             run,
             nemesis,
@@ -110,7 +110,7 @@ impl<'a> Player<'a> {
     }
 
     /// Afterwards no fault is active, and the clients send requests at the rate of the plan.
-    pub(super) async fn play(mut self) -> Result<()> {
+    pub(crate) async fn play(mut self) -> Result<()> {
         self.run.watch.poll_on_demand(true);
         let played = self.play_rounds().await;
         self.deliver_requests().await;

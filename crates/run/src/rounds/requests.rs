@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Player;
 use crate::clients::{Completion, Order};
-use crate::phases::message_loops::MessageCounter;
+use crate::liveness::message_loops::MessageCounter;
 
 /// The time in which a request reaches its node.
 const DELIVERY_TIME: Duration = Duration::from_millis(5);

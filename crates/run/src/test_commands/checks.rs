@@ -11,14 +11,14 @@ use tokio::time::sleep;
 
 use super::Tests;
 use super::execution::Execution;
-use crate::phases::retries::Retries;
+use crate::liveness::retries::Retries;
 
 /// A `finally` command gets no second attempt, so the last writes of the drivers get this time to reach its node.
 const REPLICATION_PAUSE: Duration = Duration::from_secs(1);
 
 impl Tests<'_> {
     /// Runs the commands that check the healed cluster.
-    pub(in crate::phases) async fn check(&self) -> Result<()> {
+    pub(crate) async fn check(&self) -> Result<()> {
         self.is_healed.set(true);
         // A restarted node may not have opened all of its ports again.
         self.open_ports.take();

@@ -26,7 +26,7 @@ enum PastFaults {
 
 impl Tests<'_> {
     /// Starts drivers until `ended` is true, and waits for the last ones.
-    pub(in crate::phases) async fn drive(&self, ended: &watch::Receiver<bool>) -> Result<()> {
+    pub(crate) async fn drive(&self, ended: &watch::Receiver<bool>) -> Result<()> {
         let plan = self.run.plan;
         self.run.workload.mark_start();
         let schedule_start = Instant::now();

@@ -27,9 +27,9 @@ use tempfile::TempDir;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep};
 
-use super::overload::{self, Overload};
-use super::{POLL_INTERVAL, Run};
 use crate::clients::{config_of_test, system_error};
+use crate::context::{POLL_INTERVAL, Run};
+use crate::liveness::overload::{self, Overload};
 use execution::Execution;
 use open_ports::OpenPorts;
 use results::TestResults;
@@ -40,7 +40,7 @@ const MAX_STATUS_AGE: Duration = Duration::from_millis(500);
 const IDLE_PROGRAM: &str = "sleep";
 
 /// The test commands of a run, and what they have shown so far.
-pub(super) struct Tests<'a> {
+pub(crate) struct Tests<'a> {
     run: &'a Run<'a>,
     system: &'a dyn TestCommands,
     commands: Vec<TestCommand>,
@@ -62,7 +62,7 @@ pub(super) struct Tests<'a> {
 
 impl<'a> Tests<'a> {
     /// Finds the commands, and waits until they may run. `None` if the run has another workload.
-    pub(super) async fn prepare(run: &'a Run<'a>) -> Result<Option<Self>> {
+    pub(crate) async fn prepare(run: &'a Run<'a>) -> Result<Option<Self>> {
         let plan = run.plan;
         let Some(system) = plan.system.abilities().test_commands.filter(|_| plan.runs_test_commands()) else {
             return Ok(None);
@@ -95,7 +95,7 @@ impl<'a> Tests<'a> {
     }
 
     /// Fails if one of the commands does: the others rely on them.
-    pub(super) async fn run_first(&self) -> Result<()> {
+    pub(crate) async fn run_first(&self) -> Result<()> {
         for test in self.of(&[TestPhase::First]) {
             let execution = self.execute(0, test, self.nodes_of(test)[0]).await?;
             ensure!(execution.has_succeeded(), "the first command `{}` failed: {}", test.name, execution.describe());
@@ -104,7 +104,7 @@ impl<'a> Tests<'a> {
     }
 
     /// Waits until the nodes are ready. Returns how long that took.
-    pub(super) async fn recover(&self) -> Result<Result<Duration, NotRecovered>> {
+    pub(crate) async fn recover(&self) -> Result<Result<Duration, NotRecovered>> {
         let Run { plan, cluster, watch, nodes, .. } = self.run;
         let started_at = Instant::now();
         let limit = plan.system.info().ready_deadline;
@@ -135,7 +135,7 @@ impl<'a> Tests<'a> {
         Ok(Ok(started_at.elapsed()))
     }
 
-    pub(super) fn add_results_to(self, programs: &mut ProgramResults) {
+    pub(crate) fn add_results_to(self, programs: &mut ProgramResults) {
         self.results.into_inner().add_to(programs);
     }
 

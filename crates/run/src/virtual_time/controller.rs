@@ -11,7 +11,9 @@ use serde::Serialize;
 use super::supervisor::Task;
 use super::{OBSERVATIONS_FILE, RUN_FOLDER};
 use crate::Systems;
-use crate::phases::{Progress, build_data, observe};
+use crate::initial_data::build_data;
+use crate::observers::progress::Progress;
+use crate::phases::observe;
 use crate::process::receive_plan;
 use crate::results::RunFolder;
 

@@ -42,8 +42,9 @@ use rashomon_supervisor::{Ending, HeldThread, HostId, Options, Report, RunHash, 
 use rashomon_verdict::{Goal, GoalId, Required};
 
 use crate::backend::{Deadline, time_until};
+use crate::budget::budget_of;
 use crate::environment::prepare_files;
-use crate::phases::{ObservedRun, UncheckedRun, budget_of};
+use crate::phases::{ObservedRun, UncheckedRun};
 use crate::process::{ChildRuns, input_file, program_command};
 use crate::results::{RunFolder, no_links, write_bytes};
 pub use controller::control;

@@ -13,8 +13,8 @@ use rashomon_verdict::printable;
 use serde::{Deserialize, Serialize};
 
 use crate::environment::DataArchive;
+use crate::initial_data::BuildOutcome;
 use crate::loaded::{FileContent, JVM_COUNTERS, LoadedFiles, is_python_cache, loaded_by};
-use crate::phases::BuildOutcome;
 use crate::process::ChildRuns;
 use crate::results::RunFolder;
 use crate::virtual_time::handover::ControllerOutput;

@@ -1,0 +1,63 @@
+//! What all phases of a run share. Other modules add methods to [`Run`] for their own job.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use rashomon_core::NodeId;
+use rashomon_plan::{HungShutdown, Plan};
+
+use crate::assertions::AssertionWatch;
+use crate::budget::BudgetWatch;
+use crate::clients::{Nodes, RunClient, Stop, WorkloadRun};
+use crate::environment::RunningCluster;
+use crate::observers::log_times::LogWatch;
+use crate::observers::progress::Progress;
+use crate::observers::watch_nodes::Watch;
+use crate::observers::working_nodes::Starts;
+use crate::rounds::RoundLog;
+
+/// How often a condition is checked.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A cluster that is ready, and everything that the phases of a run need.
+pub(crate) struct Run<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) cluster: RunningCluster,
+    pub(crate) nodes: Nodes,
+    pub(crate) watch: Watch,
+    pub(crate) log_watch: LogWatch,
+    pub(crate) assertions: AssertionWatch,
+    /// The nodes that clients are known to use, also through other nodes.
+    pub(crate) used_nodes: RefCell<BTreeSet<NodeId>>,
+    pub(crate) starts: Starts,
+    pub(crate) budget: BudgetWatch,
+    pub(crate) workload: Arc<WorkloadRun>,
+    pub(crate) stop: &'a Stop,
+    /// Requested as soon as any check has found a violation.
+    pub(crate) violated: Stop,
+    /// Whether requests were proven to hang, and the end of the faults has not helped.
+    pub(crate) is_stalled: Cell<bool>,
+    pub(crate) hung_shutdowns: RefCell<Vec<HungShutdown>>,
+    pub(crate) round_log: RefCell<RoundLog>,
+    /// How often the nodes were found to exchange messages without end.
+    pub(crate) message_loops: Cell<u64>,
+    /// The messages that they have repeated for no apparent reason since a request last succeeded.
+    pub(crate) repeated_messages: Cell<u64>,
+    pub(crate) progress: &'a Progress,
+}
+
+impl Run<'_> {
+    /// Whether a server has ended by itself or hangs for good, or the run was stopped. Then long waits make no sense.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.stop.is_requested() || self.is_stalled.get() || !self.cluster.unexpected_exits().is_empty()
+    }
+
+    /// One reader for each node that receives the final reads.
+    pub(crate) fn readers(&self) -> Result<Vec<RunClient>> {
+        let client_nodes = self.plan.layout().client_nodes.into_iter().filter(|node| !self.watch.is_retired(*node));
+        client_nodes.map(|assigned_node| RunClient::reader(self.plan, assigned_node, &self.nodes)).collect()
+    }
+}
