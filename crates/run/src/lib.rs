@@ -23,6 +23,7 @@
 //! | `report/`, `loaded/`, `results/` | write and manage the files of a run |
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
+#![warn(clippy::too_many_lines)]
 
 #[macro_use]
 pub mod print;

@@ -305,35 +305,33 @@ impl<'a> Recovery<'a> {
 
     /// The most serious problem that is left.
     fn problem(&self) -> Option<NotRecovered> {
-        let Run { plan, watch, workload, nodes, .. } = self.run;
-        let hint = if plan.system.info().has_custom_clients {
-            " If a node rejects requests by design, their outcome must be `fail`: see `status` in docs/guides/clients.md."
-        } else {
-            ""
-        };
-        let errors = |response: fn(&Probe) -> &Response| {
-            let error = |probe: &Probe| Some(format!("{}: {}", probe.client.assigned_node(), response(probe).error()?));
-            format!("The last errors: {}.", self.probes.iter().filter_map(error).collect::<Vec<_>>().join("; "))
-        };
-        let doubt = |problem: String, details| NotRecovered { is_violation: false, ..violation(problem, details) };
+        self.node_that_is_down()
+            .or_else(|| self.failure_on_all_nodes())
+            .or_else(|| self.node_without_reads())
+            .or_else(|| self.node_without_writes())
+            .or_else(|| self.unreturned_writes())
+            .or_else(|| self.unsettled_health())
+    }
+
+    fn node_that_is_down(&self) -> Option<NotRecovered> {
+        let node = self.run.watch.first_down()?;
+        let problem = format!("{node} does not answer");
+        let is_serving =
+            self.probes.iter().any(|probe| probe.client.assigned_node() == node && probe.read == Response::Success);
+        Some(match &self.run.plan.hosts {
+            Some(_) => doubt(problem, "Check the commands that end faults.".into()),
+            None if is_serving => doubt(format!("{problem} its health probe"), String::new()),
+            None => violation(problem, String::new()),
+        })
+    }
+
+    fn failure_on_all_nodes(&self) -> Option<NotRecovered> {
         let failing = |problem: &str, response: fn(&Probe) -> &Response| NotRecovered {
             may_need_time: self.probes.iter().all(|probe| matches!(response(probe), Response::Timeout(_))),
-            ..violation(problem, errors(response))
+            ..violation(problem, self.last_errors(response))
         };
-        let traffic = |probe: &Probe| workload.traffic.of(&probe.client.assigned_node());
-
-        if let Some(node) = watch.first_down() {
-            let problem = format!("{node} does not answer");
-            let is_serving =
-                self.probes.iter().any(|probe| probe.client.assigned_node() == node && probe.read == Response::Success);
-            return Some(match &plan.hosts {
-                Some(_) => doubt(problem, "Check the commands that end faults.".into()),
-                None if is_serving => doubt(format!("{problem} its health probe"), String::new()),
-                None => violation(problem, String::new()),
-            });
-        }
         if !self.probes.iter().any(|probe| probe.read == Response::Success) {
-            let mut problem = failing(&format!("`{}` succeeds on no node", plan.probe()), |probe| &probe.read);
+            let mut problem = failing(&format!("`{}` succeeds on no node", self.run.plan.probe()), |probe| &probe.read);
             let has_timeout = self.probes.iter().any(|probe| matches!(probe.read, Response::Timeout(_)));
             if self.needs_write && !has_timeout {
                 problem.details += " The nodes are running, but don't return this data: it may be lost.";
@@ -347,57 +345,88 @@ impl<'a> Recovery<'a> {
                 None => failure,
             });
         }
-        let has_responded =
-            |probe: &Probe| traffic(probe).has_served || workload.rejections.has_rejected_reads(probe.client.node_id());
+        None
+    }
+
+    /// A node that served reads before, and no longer does.
+    fn node_without_reads(&self) -> Option<NotRecovered> {
+        let Run { plan, watch, workload, .. } = self.run;
+        let has_responded = |probe: &Probe| {
+            workload.traffic.of(&probe.client.assigned_node()).has_served
+                || workload.rejections.has_rejected_reads(probe.client.node_id())
+        };
         let must_read = self.served_everywhere.reads && plan.probe().only_reads();
         let has_stopped_reading = |probe: &&Probe| {
             if must_read { probe.read != Response::Success } else { probe.read.is_none() && has_responded(probe) }
         };
-        if let Some(probe) = self.probes.iter().find(has_stopped_reading) {
-            let hint = if must_read { SERVED_BEFORE } else { hint };
-            let node = probe.client.assigned_node();
-            let problem = violation(format!("{node} no longer serves reads"), errors(|probe| &probe.read) + hint);
-            // A former leader may answer with an error that only its authors know to be a rejection.
-            let is_former_leader = watch.leaders().iter().any(|leader| leader.node == node);
-            let serving = self.probes.iter().filter(|probe| probe.read == Response::Success).count();
-            let has_roles = !plan.system.abilities().configuration.roles(plan).is_empty();
-            // Of two equal nodes that serve reads, one is a follower. Then a node that stays silent does not reject them by design.
-            let is_stuck = serving >= 2 && !has_roles && matches!(probe.read, Response::Timeout(_));
-            let may_reject = is_former_leader && plan.system.info().has_custom_clients && !is_stuck && !must_read;
-            let had_time = probe.first_sent_at.is_some_and(|time| time < self.deadline);
-            return Some(NotRecovered {
-                is_violation: had_time && !may_reject,
-                may_need_time: matches!(probe.read, Response::Timeout(_)),
-                ..problem
-            });
-        }
+        let probe = self.probes.iter().find(has_stopped_reading)?;
+        let hint = if must_read { SERVED_BEFORE } else { self.rejection_hint() };
+        let node = probe.client.assigned_node();
+        let problem = violation(format!("{node} no longer serves reads"), self.last_errors(|probe| &probe.read) + hint);
+        // A former leader may answer with an error that only its authors know to be a rejection.
+        let is_former_leader = watch.leaders().iter().any(|leader| leader.node == node);
+        let serving = self.probes.iter().filter(|probe| probe.read == Response::Success).count();
+        let has_roles = !plan.system.abilities().configuration.roles(plan).is_empty();
+        // Of two equal nodes that serve reads, one is a follower. Then a node that stays silent does not reject them by design.
+        let is_stuck = serving >= 2 && !has_roles && matches!(probe.read, Response::Timeout(_));
+        let may_reject = is_former_leader && plan.system.info().has_custom_clients && !is_stuck && !must_read;
+        Some(NotRecovered {
+            is_violation: self.had_time(probe) && !may_reject,
+            may_need_time: matches!(probe.read, Response::Timeout(_)),
+            ..problem
+        })
+    }
+
+    /// A node that accepted writes before, and no longer does.
+    fn node_without_writes(&self) -> Option<NotRecovered> {
         let must_write = self.served_everywhere.writes;
         let has_stopped_writing = |probe: &&Probe| {
             if must_write {
                 probe.write != Response::Success
             } else {
-                probe.write.is_none() && traffic(probe).has_written
+                probe.write.is_none() && self.run.workload.traffic.of(&probe.client.assigned_node()).has_written
             }
         };
-        if let Some(probe) = self.probes.iter().find(has_stopped_writing).filter(|_| self.needs_write) {
-            let problem = format!("{} no longer accepts writes", probe.client.assigned_node());
-            let errors = errors(|probe| &probe.write);
-            let had_time = probe.first_sent_at.is_some_and(|time| time < self.deadline);
-            return Some(match rashomon_rules::advice_for_accepted(&errors) {
-                None if must_write && had_time => NotRecovered {
-                    may_need_time: matches!(probe.write, Response::Timeout(_)),
-                    ..violation(problem, errors + SERVED_BEFORE)
-                },
-                advice => doubt(problem, errors + advice.unwrap_or(hint)),
-            });
-        }
-        if self.needs_write && !self.is_returned {
-            return Some(doubt("writes are acknowledged, but no node returns them".into(), String::new()));
-        }
+        let probe = self.probes.iter().find(has_stopped_writing).filter(|_| self.needs_write)?;
+        let problem = format!("{} no longer accepts writes", probe.client.assigned_node());
+        let errors = self.last_errors(|probe| &probe.write);
+        Some(match rashomon_rules::advice_for_accepted(&errors) {
+            None if must_write && self.had_time(probe) => NotRecovered {
+                may_need_time: matches!(probe.write, Response::Timeout(_)),
+                ..violation(problem, errors + SERVED_BEFORE)
+            },
+            advice => doubt(problem, errors + advice.unwrap_or(self.rejection_hint())),
+        })
+    }
+
+    fn unreturned_writes(&self) -> Option<NotRecovered> {
+        (self.needs_write && !self.is_returned)
+            .then(|| doubt("writes are acknowledged, but no node returns them".into(), String::new()))
+    }
+
+    fn unsettled_health(&self) -> Option<NotRecovered> {
+        let Run { watch, nodes, .. } = self.run;
         (!watch.is_settled()).then(|| {
             let details = format!("Requests succeed, but {}.", watch.not_ready(&nodes.addresses));
             doubt("the health probes (`ready`, `leader`) do not report a working cluster".into(), details)
         })
+    }
+
+    fn had_time(&self, probe: &Probe) -> bool {
+        probe.first_sent_at.is_some_and(|time| time < self.deadline)
+    }
+
+    fn last_errors(&self, response: fn(&Probe) -> &Response) -> String {
+        let error = |probe: &Probe| Some(format!("{}: {}", probe.client.assigned_node(), response(probe).error()?));
+        format!("The last errors: {}.", self.probes.iter().filter_map(error).collect::<Vec<_>>().join("; "))
+    }
+
+    fn rejection_hint(&self) -> &'static str {
+        if self.run.plan.system.info().has_custom_clients {
+            " If a node rejects requests by design, their outcome must be `fail`: see `status` in docs/guides/clients.md."
+        } else {
+            ""
+        }
     }
 }
 
@@ -421,6 +450,11 @@ fn violation(problem: impl Into<String>, details: String) -> NotRecovered {
         may_need_time: true,
         ..NotRecovered::default()
     }
+}
+
+/// A problem for which the system may not be to blame.
+fn doubt(problem: String, details: String) -> NotRecovered {
+    NotRecovered { is_violation: false, ..violation(problem, details) }
 }
 
 /// The read that returns what a call has written, and the value.

@@ -53,15 +53,7 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     let description = &plan.system.saved()["description"];
     let installation = plan.system.abilities().installation.filter(|_| !plan.images().is_empty());
     let volumes = installation.map(|installation| installation.host_volumes(plan)).unwrap_or_default();
-    let mut paths: BTreeSet<PathBuf> = opened.read.iter().flat_map(|file| on_machine(file, &volumes)).collect();
-    // A container only writes to its copy of a volume, so the original is an input.
-    let copies = opened.written.iter().filter(|file| file.is_in_container);
-    paths.extend(copies.flat_map(|file| on_machine(file, &volumes)).filter(|path| path.is_file()));
-    paths.extend(unobserved(plan, opened.is_incomplete.then_some(description), names.project()));
-    let listed_by_python = opened.listed_by_python.iter().flat_map(|folder| on_machine(folder, &volumes));
-    let paths = paths.into_iter().map(|path| (path, Reader::Any));
-    // The last reader of a folder counts.
-    let paths = listed_by_python.map(|folder| (folder, Reader::Python)).chain(paths);
+    let paths = read_paths(plan, opened, &volumes, description, &names);
 
     let rashomon = program().unwrap_or(Path::new(THIS_PROGRAM));
     let ignored = ignored_paths(opened, run_folder, rashomon, started_at);
@@ -122,6 +114,25 @@ pub(crate) fn loaded_by(plan: &Plan, opened: &OpenedFiles, run_folder: &Path, st
     loaded.lookups = repeat_lookups(tested, &listed_folders, &files, &output, &names);
     loaded.rashomon = (plan.environment == Environment::VirtualTime).then(|| FileContent::of(rashomon));
     loaded
+}
+
+/// The files and folders of this machine that the run has read.
+fn read_paths<'a>(
+    plan: &Plan,
+    opened: &'a OpenedFiles,
+    volumes: &'a [HostVolume],
+    description: &Value,
+    names: &FileNames,
+) -> impl Iterator<Item = (PathBuf, Reader)> + use<'a> {
+    let mut paths: BTreeSet<PathBuf> = opened.read.iter().flat_map(|file| on_machine(file, volumes)).collect();
+    // A container only writes to its copy of a volume, so the original is an input.
+    let copies = opened.written.iter().filter(|file| file.is_in_container);
+    paths.extend(copies.flat_map(|file| on_machine(file, volumes)).filter(|path| path.is_file()));
+    paths.extend(unobserved(plan, opened.is_incomplete.then_some(description), names.project()));
+    let listed_by_python = opened.listed_by_python.iter().flat_map(|folder| on_machine(folder, volumes));
+    let paths = paths.into_iter().map(|path| (path, Reader::Any));
+    // The last reader of a folder counts.
+    listed_by_python.map(|folder| (folder, Reader::Python)).chain(paths)
 }
 
 /// What the tested paths and the listed folders show now.

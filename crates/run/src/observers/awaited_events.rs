@@ -48,16 +48,7 @@ impl Run<'_> {
                 let nodes = Vec::from_iter(nodes);
                 Box::new(move || nodes.first().filter(|_| self.are_serving(&nodes)).map(|node| (*node).into()))
             }
-            Event::Log(text) => {
-                let open = |node: NodeId| {
-                    let mut file = File::open(self.nodes.folder.join(node.to_string()).join("node.log")).ok()?;
-                    file.seek(SeekFrom::End(0)).ok()?;
-                    Some(LogSearch { node, file, end: Vec::new() })
-                };
-                let mut logs = Vec::from_iter(servers.filter_map(open));
-                let text = text.clone();
-                Box::new(move || logs.iter_mut().find_map(|log| log.finds(&text).then_some(log.node.into())))
-            }
+            Event::Log(text) => self.watch_logs(text.clone(), servers),
             Event::Hold { .. } => match event.hold_options() {
                 Some(options) => self.watch_for_breakpoint(Breakpoint::Hold(options), nodes),
                 None => Box::new(|| None),
@@ -91,6 +82,16 @@ impl Run<'_> {
                 Box::new(move || stalls.iter().find(|stall| stall.disk.has_stalled()).map(|stall| stall.node.into()))
             }
         }
+    }
+
+    fn watch_logs(&self, text: String, nodes: impl Iterator<Item = NodeId>) -> EventPoll<'_> {
+        let open = |node: NodeId| {
+            let mut file = File::open(self.nodes.folder.join(node.to_string()).join("node.log")).ok()?;
+            file.seek(SeekFrom::End(0)).ok()?;
+            Some(LogSearch { node, file, end: Vec::new() })
+        };
+        let mut logs = Vec::from_iter(nodes.filter_map(open));
+        Box::new(move || logs.iter_mut().find_map(|log| log.finds(&text).then_some(log.node.into())))
     }
 
     fn watch_for_breakpoint(&self, breakpoint: Breakpoint, nodes: impl Iterator<Item = NodeId>) -> EventPoll<'_> {

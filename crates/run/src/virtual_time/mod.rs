@@ -26,6 +26,7 @@ mod supervisor;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::Read;
+use std::mem::take;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -144,15 +145,13 @@ fn simulate_from(
     let started_at = Timestamp::now();
     let start = Instant::now();
     let job = supervisor_job(children, &data.effective_plan(plan), Task::Test, options, folder)?;
-    let (output, report) = run_job(children, &Job { archive: data.archive().map(Into::into), ..job })?;
+    let (output, mut report) = run_job(children, &Job { archive: data.archive().map(Into::into), ..job })?;
     // Messages must name the files that the user has.
     let real_folder = folder.path().to_string_lossy().replace(['"', '\\'], "?");
     let observations = output.observations.replace(RUN_FOLDER, &real_folder);
     let log = output.log.replace(RUN_FOLDER, &real_folder);
-    let Report { ending, ended_at, hash, trace, events, opened, rejected, holds, has_cpuid_faults, has_probes, .. } =
-        report;
-    let rejected_names = RejectedCall::list(&rejected);
-    let mut observations = match ending {
+    let ending = &report.ending;
+    let mut unchecked = match *ending {
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
@@ -165,9 +164,9 @@ fn simulate_from(
             let data = DataSource::AfterFailedRestore(controller_error(&log));
             return simulate_from(&data, children, plan, options, folder);
         }
-        Ending::Exited { .. } if !log.is_empty() => failed_start(plan, &log, &rejected)?,
+        Ending::Exited { .. } if !log.is_empty() => failed_start(plan, &log, &report.rejected)?,
         Ending::Exited { .. } => bail!("{ending}"),
-        Ending::NewSpinLoop { site, .. } if plan.spin_loops.len() < MAX_SPIN_LOOPS => {
+        Ending::NewSpinLoop { ref site, .. } if plan.spin_loops.len() < MAX_SPIN_LOOPS => {
             let mut plan = plan.clone();
             plan.spin_loops.push(site.to_string());
             remove_run_files(folder);
@@ -180,80 +179,99 @@ fn simulate_from(
         }
         _ => UncheckedRun::of_aborted(format!("{ending}; leave out --simulate")),
     };
-    observations.overrun = report.overrun;
-    if report.is_cut_off && options.wind_down_at.is_none() {
-        observations.observed.harness_error = Some("the time of the search was up".into());
-        // The rest of their overtime might have shown that the server is only slow.
-        for stall in observations.observed.stalls.iter_mut().filter(|stall| stall.is_ongoing && stall.end.is_none()) {
-            stall.excuse.get_or_insert(StallExcuse::SlowRequests);
-        }
-    }
-    observations.observed.rejected_calls = rejected;
-    observations.observed.file_sites = report.file_sites.into_iter().map(goal_of_site).collect();
-    observations.observed.programs.goals.extend(missed_places::goal(plan, &holds, options.has_missed_places));
-    observations.observed.ignored_options = report.ignored_options;
-    observations.observed.unreadable_code = report.unreadable_code;
-    if options.max_holds.is_some() {
-        observations
-            .observed
-            .unreadable_code
-            .push("a thread kept spinning during a hold, so the holds ended early".into());
-    }
-    if options.has_failed_with_probes {
-        observations
-            .observed
-            .unreadable_code
-            .push("a run failed with breakpoints, so it was made again without them".into());
-    }
-    let hash = if output.unwritten_history.is_empty() {
-        let file = fs::OpenOptions::new().append(true).create(true).open(folder.history());
-        hash.with(&file.and_then(|_| fs::read(folder.history())).context("reading back what was recorded")?)
-    } else {
-        hash.with(output.unwritten_history.as_bytes())
-    };
-    observations.unwritten_history.insert_str(0, &output.unwritten_history);
+    add_observations(&mut unchecked, &mut report, plan, options);
+    let hash = hash_with_history(report.hash, &output, folder)?;
+    unchecked.unwritten_history.insert_str(0, &output.unwritten_history);
     observe_children(folder.path(), false);
-    let mut checked = observations.check(plan, folder, started_at)?;
-    // The events of files alone only serve to find the cause of a loss.
-    let is_needed = options.keeps_details || !checked.missing_writes.is_empty();
-    checked.events = events::prepared(if is_needed { events } else { Events::default() }, &holds);
-    losses::add_causes(&mut checked);
-    if !options.keeps_details {
-        checked.events.list.retain(|event| event.kind() == Kind::Hold);
-        checked.events.omissions.clear();
-    }
-    blocked_threads::add_causes(&report.blocked, &mut checked);
-    checked.rows.push(("virtual time".into(), ended_at.to_string()));
-    checked.rows.extend(rejected_names.map(|calls| ("rejected system calls".into(), calls)));
+    let mut checked = unchecked.check(plan, folder, started_at)?;
+    add_causes(&mut checked, &mut report, options);
     // Models are programs, too.
-    let opened = with_supervised_files(OpenedFiles::of_children(), opened);
+    let opened = with_supervised_files(OpenedFiles::of_children(), take(&mut report.opened));
     checked.add_opened_files(&opened, Path::new(RUN_FOLDER), started_at);
     checked.verdict.remarks.extend(data.remark(plan));
-    checked.verdict.remarks.extend(blocked_threads::remark(&report.blocked, &checked.verdict));
-    if !holds.is_empty() {
-        checked.verdict.remarks.extend(holds::remark(&holds, &checked));
-        // On a full disk, the verdict still counts.
-        let _ = write_bytes(&folder.path().join(holds::HOLDS_FILE), holds::log(&holds).as_bytes());
-    }
-    let mut coverage = report.coverage;
-    if let Some(earlier) = &options.coverage {
-        add_logs(&mut coverage, plan, folder);
-        coverage.remove(earlier);
-    }
+    add_details(&mut checked, &report, folder);
     Ok(VirtualRun {
         checked,
         hash,
-        trace,
-        ended_at,
-        has_cpuid_faults,
-        has_probes,
+        trace: report.trace,
+        ended_at: report.ended_at,
+        has_cpuid_faults: report.has_cpuid_faults,
+        has_probes: report.has_probes,
         skips_holds_in_code: options.skips_holds_in_code,
-        holds,
-        coverage,
+        holds: report.holds,
+        coverage: new_coverage(report.coverage, plan, options, folder),
         is_cut_off: report.is_cut_off,
         duration: start.elapsed(),
         file_error: output.file_error,
     })
+}
+
+/// Adds what the controller can't know, and the verdict depends on.
+fn add_observations(unchecked: &mut UncheckedRun, report: &mut Report, plan: &Plan, options: &RunOptions) {
+    unchecked.overrun = report.overrun.take();
+    let observed = &mut unchecked.observed;
+    if report.is_cut_off && options.wind_down_at.is_none() {
+        observed.harness_error = Some("the time of the search was up".into());
+        // The rest of their overtime might have shown that the server is only slow.
+        for stall in observed.stalls.iter_mut().filter(|stall| stall.is_ongoing && stall.end.is_none()) {
+            stall.excuse.get_or_insert(StallExcuse::SlowRequests);
+        }
+    }
+    observed.rejected_calls.clone_from(&report.rejected);
+    observed.file_sites = take(&mut report.file_sites).into_iter().map(goal_of_site).collect();
+    observed.programs.goals.extend(missed_places::goal(plan, &report.holds, options.has_missed_places));
+    observed.ignored_options = take(&mut report.ignored_options);
+    observed.unreadable_code = take(&mut report.unreadable_code);
+    if options.max_holds.is_some() {
+        observed.unreadable_code.push("a thread kept spinning during a hold, so the holds ended early".into());
+    }
+    if options.has_failed_with_probes {
+        observed.unreadable_code.push("a run failed with breakpoints, so it was made again without them".into());
+    }
+}
+
+fn hash_with_history(steps: RunHash, output: &ControllerOutput, folder: &RunFolder) -> Result<RunHash> {
+    if !output.unwritten_history.is_empty() {
+        return Ok(steps.with(output.unwritten_history.as_bytes()));
+    }
+    let file = fs::OpenOptions::new().append(true).create(true).open(folder.history());
+    Ok(steps.with(&file.and_then(|_| fs::read(folder.history())).context("reading back what was recorded")?))
+}
+
+/// Explains losses and hangs with the recorded events and threads, and keeps the events that were asked for.
+fn add_causes(checked: &mut ObservedRun, report: &mut Report, options: &RunOptions) {
+    // The events of files alone only serve to find the cause of a loss.
+    let is_needed = options.keeps_details || !checked.missing_writes.is_empty();
+    let events = if is_needed { take(&mut report.events) } else { Events::default() };
+    checked.events = events::prepared(events, &report.holds);
+    losses::add_causes(checked);
+    if !options.keeps_details {
+        checked.events.list.retain(|event| event.kind() == Kind::Hold);
+        checked.events.omissions.clear();
+    }
+    blocked_threads::add_causes(&report.blocked, checked);
+}
+
+/// Adds the rows and remarks that only a run in virtual time has, and saves the list of its holds.
+fn add_details(checked: &mut ObservedRun, report: &Report, folder: &RunFolder) {
+    checked.rows.push(("virtual time".into(), report.ended_at.to_string()));
+    checked.rows.extend(RejectedCall::list(&report.rejected).map(|calls| ("rejected system calls".into(), calls)));
+    checked.verdict.remarks.extend(blocked_threads::remark(&report.blocked, &checked.verdict));
+    if !report.holds.is_empty() {
+        let remark = holds::remark(&report.holds, checked);
+        checked.verdict.remarks.extend(remark);
+        // On a full disk, the verdict still counts.
+        let _ = write_bytes(&folder.path().join(holds::HOLDS_FILE), holds::log(&report.holds).as_bytes());
+    }
+}
+
+/// See [`VirtualRun::coverage`].
+fn new_coverage(mut coverage: Coverage, plan: &Plan, options: &RunOptions, folder: &RunFolder) -> Coverage {
+    if let Some(earlier) = &options.coverage {
+        add_logs(&mut coverage, plan, folder);
+        coverage.remove(earlier);
+    }
+    coverage
 }
 
 fn is_file_operation(event: &Event) -> bool {
