@@ -30,6 +30,7 @@ mod atomic_folder;
 mod built_in_folder;
 mod catalog;
 mod check;
+pub mod compose;
 mod container_helper;
 pub mod description;
 mod health;

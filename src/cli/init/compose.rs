@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::anyhow;
-use rashomon_description::description::compose::{ClientTarget, ComposeFile};
+use rashomon_description::compose::{ClientTarget, ComposeFile};
 use rashomon_plan::quote;
 use rashomon_run::project;
 use rashomon_verdict::printable_lines;

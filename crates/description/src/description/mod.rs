@@ -4,7 +4,6 @@
 //! can be repeated without the file.
 
 mod built_in_roles;
-pub mod compose;
 mod container;
 mod defaults;
 mod effects;
@@ -36,7 +35,7 @@ use rashomon_template::command_line;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::logs;
+use crate::{compose, logs};
 pub(crate) use container::{Volume, VolumeSource, is_host_path};
 pub use defaults::Defaults;
 pub use faults::{CustomFault, Membership};
@@ -174,7 +173,7 @@ pub struct Description {
     /// Changes to the services of the compose file, by name.
     // Empty after that file was read.
     #[serde(default, skip_serializing)]
-    services: BTreeMap<String, compose::ServiceOptions>,
+    pub(crate) services: BTreeMap<String, compose::ServiceOptions>,
     /// The result of reading the compose file, besides roles and processes. Never part of a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]

@@ -9,9 +9,9 @@ use rashomon_plan::{Cluster, Host, Plan, SetupCommand, StartAction, StartTask, S
 use rashomon_verdict::{Gap, Goal};
 
 use super::DescribedSystem;
+use crate::compose::{Condition, Service, health_command};
 use crate::container_helper::on_machine;
 use crate::description::Process;
-use crate::description::compose::{Condition, Service, health_command};
 
 impl DescribedSystem {
     pub(super) fn gap_of_shared_volumes(&self) -> Option<Goal> {

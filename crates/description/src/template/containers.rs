@@ -6,7 +6,7 @@ use std::env;
 use minijinja::context;
 
 use super::{Command, Template, TemplateError};
-use crate::description::compose::Service;
+use crate::compose::Service;
 use crate::description::{Process, Volume};
 
 /// Where a container sees the data folder of its node.

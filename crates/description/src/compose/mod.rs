@@ -23,7 +23,7 @@ use rashomon_template::fill;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Description, DescriptionError, File, MAX_NODES, Probe, Process, Role, Setting};
+use crate::description::{Description, DescriptionError, File, MAX_NODES, Probe, Process, Role, Setting};
 pub use clients::ClientTarget;
 use merge::{Merger, override_file};
 use products::words;
