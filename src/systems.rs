@@ -4,10 +4,11 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use anyhow::{Result, anyhow};
-use rashomon_description::lock::GuardedStore;
-use rashomon_description::{BuiltInFolder, Catalog, DescriptionError};
+use rashomon_clients::lock::GuardedStore;
+use rashomon_description::{Catalog, DescriptionError};
 use rashomon_driver::health_probe;
 use rashomon_driver::node::{CLIENT_PORT, resource_command};
+use rashomon_install::BuiltInFolder;
 use rashomon_plan::{SystemRef, similar, split_version};
 use rashomon_run::Systems;
 use serde_json::Value;

@@ -115,6 +115,11 @@ fn descriptions_do_not_depend_on_what_runs_our_own_servers() {
 }
 
 #[test]
+fn clients_need_no_description_and_no_sandbox() {
+    assert_builds_without("crates/clients", &["crates/description", "crates/sandbox", "crates/report"]);
+}
+
+#[test]
 fn checking_a_stream_needs_no_plan() {
     assert_builds_without("crates/stream", &["crates/plan", "crates/report"]);
 }

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use rashomon_clients::lock::{LockClient, LockError, LockService, Rejection};
 use rashomon_core::NodeId;
-use rashomon_description::lock::{LockClient, LockError, LockService, Rejection};
 use rashomon_history::{Call, Key, Outcome, Returned, Value};
 use rashomon_lock::serve::{ResourceNodeOptions, serve_resource};
 use rashomon_plan::{Client, ClientConfig, Future};

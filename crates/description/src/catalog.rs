@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rashomon_clients::lock::GuardedStore;
+use rashomon_install::BuiltInFolder;
 use rashomon_plan::split_version;
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::limited_file::read_limited;
-use crate::lock::GuardedStore;
 use crate::system::SavedSystem;
-use crate::{BuiltInFolder, DescribedSystem, Description, DescriptionError, NativeProtocol};
+use crate::{DescribedSystem, Description, DescriptionError, NativeProtocol};
 
 /// The native protocols that descriptions can use, and their built-in systems. The default has none.
 #[derive(Debug, Default)]

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
 
+use rashomon_clients::http::api::{HttpApi, Request};
+use rashomon_clients::http::of_node;
 use rashomon_command::OWN_SECRETS;
 use rashomon_install::on_machine;
 use rashomon_plan::{Sizes, is_version};
 use rashomon_template::{fill, within_limits};
 use reqwest::Url;
 
-use crate::description::http::{HttpApi, Request};
+use crate::client_tools::ClientTools;
 use crate::description::{Description, MAX_NODES, Probe, SystemVersion};
-use crate::http::{example_nodes, fault_request, of_node, try_requests};
-use crate::process::ClientTools;
+use crate::requests::{example_nodes, fault_request, try_requests};
 use crate::template::{NodeValues, Template};
 use crate::{NativeProtocol, Protocol};
 

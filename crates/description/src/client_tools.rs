@@ -6,18 +6,18 @@ use std::time::Duration;
 use std::{fs, io};
 
 use minijinja::{Value, context};
+use rashomon_clients::process::Program;
 use rashomon_command::{Secrets, remove_own_secrets};
-use rashomon_install::{Installer, Programs};
-use rashomon_plan::SystemError;
+use rashomon_install::{Installer, Programs, create_atomically};
+use rashomon_plan::{ClientConfig, SystemError};
 use rashomon_template::fill;
 
 use crate::Description;
-use crate::atomic_folder::create_atomically;
 
 /// The default has nothing that is installed or built.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientTools {
-    pub(super) programs: Option<Programs>,
+    programs: Option<Programs>,
     build: PathBuf,
 }
 
@@ -74,7 +74,7 @@ impl ClientTools {
     }
 
     /// The path of a program; the name itself if it is not one of the installed ones.
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    fn path(&self, name: &str) -> PathBuf {
         self.programs.as_ref().map_or_else(|| name.into(), |programs| programs.path(name))
     }
 
@@ -91,6 +91,28 @@ impl ClientTools {
         argv.map_err(|problem| {
             format!("in {field}: {problem}; there are root and build, and a client finds all other values in its environment variables")
         })
+    }
+}
+
+impl Description {
+    /// The program with these words, if it needs no node.
+    pub(crate) fn program(&self, tools: &ClientTools, argv: &[String]) -> Program {
+        let argv: Vec<String> = argv.iter().map(|word| self.resolve(word.clone())).collect();
+        let mut passed = self.passed_variables();
+        passed.extend(tools.programs.iter().flat_map(Programs::environment));
+        let path = tools.path(argv.first().map_or("", String::as_str));
+        Program::new(path, argv, self.folder().map(PathBuf::from), passed)
+    }
+
+    /// The program with these words, for a client with this config.
+    pub(crate) fn client_program(&self, tools: &ClientTools, argv: &[String], config: &ClientConfig) -> Program {
+        let nodes = &config.nodes;
+        let addresses = |role| {
+            let own = (0..nodes.len()).filter(|index| self.role_of(*index, nodes.len()) == Some(role));
+            own.map(|index| nodes[index]).collect()
+        };
+        let roles = Vec::from_iter(self.roles.iter().map(|role| (role.name.as_str(), addresses(role))));
+        self.program(tools, argv).for_client(config, &roles)
     }
 }
 

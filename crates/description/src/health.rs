@@ -6,6 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use minijinja::Value;
+use rashomon_clients::http::{body, of_node};
+use rashomon_clients::process::Program;
+use rashomon_clients::short_reason;
 use rashomon_core::NodeId;
 use rashomon_plan::{
     ClientConfig, Future, HealthProbe, NodeRole, NodeStatus, SystemError, connection_problem, http_client,
@@ -17,12 +20,11 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use crate::Description;
+use crate::client_tools::ClientTools;
 use crate::container_helper::on_machine;
 use crate::description::Probe;
-use crate::http::{body, of_node};
-use crate::process::{ClientTools, Program};
 use crate::template::{Command, Target};
-use crate::{Description, short_reason};
 
 /// The time between two runs of a command.
 const COMMAND_EVERY: Duration = Duration::from_millis(250);
@@ -71,7 +73,7 @@ impl PreparedProbe {
             let target = if description.is_host_command(&argv) { Target::Machine } else { target };
             let command = Command { argv, environment: BTreeMap::new(), target };
             let node = NodeId(u16::try_from(config.assigned_node + 1)?);
-            let program = Program::new(description, tools, &on_machine(command, node)?.argv, config);
+            let program = description.client_program(tools, &on_machine(command, node)?.argv, config);
             Ok::<_, SystemError>(program.with_node_files(config))
         };
         Ok(match probe {

@@ -1,12 +1,16 @@
 //! The client and the health probe of each protocol.
 
+use std::time::Duration;
+
+use rashomon_clients::http;
+use rashomon_clients::lock::{DescribedLocks, LockClient};
+use rashomon_clients::process::ProcessClient;
 use rashomon_plan::{Client, ClientConfig, HealthProbe, SystemError};
 use rashomon_workloads::WorkloadRef;
 
+use crate::client_tools::ClientTools;
 use crate::health::NodeProbe;
-use crate::http::{HttpClient, SNAPSHOTS, SnapshotClient};
-use crate::lock::{DescribedLocks, LockClient};
-use crate::process::{ClientTools, ProcessClient};
+use crate::sdk_output::sdk_variables_of_client;
 use crate::template::Target;
 use crate::{Description, Protocol};
 
@@ -47,15 +51,14 @@ impl Description {
     ) -> Result<Box<dyn Client>, SystemError> {
         let client: Box<dyn Client> = match &self.protocol {
             Protocol::None => return Err("the description has no protocol".into()),
-            Protocol::Process => Box::new(ProcessClient::new(self, tools, config)?),
+            Protocol::Process => {
+                let program = self.client_program(tools, &tools.fill("client", &self.client)?, config);
+                let program = program.with_variables(sdk_variables_of_client(config));
+                Box::new(ProcessClient::new(program, Duration::from_secs(self.ready_s), config))
+            }
             Protocol::Http => {
                 let api = self.http.as_deref().ok_or("there is no [http]")?;
-                let client = HttpClient::new(api, self.writes_without_model(), config)?;
-                let uses_snapshots = config.settings.get(SNAPSHOTS).is_none_or(|value| value != "false");
-                match api.snapshots.clone().filter(|_| uses_snapshots) {
-                    Some(snapshots) => Box::new(SnapshotClient::new(client, snapshots, config.is_pinned)),
-                    None => Box::new(client),
-                }
+                http::client(api, self.writes_without_model(), config)?
             }
             Protocol::Native(name) => return (NativeProtocol::find(protocols, name)?.client)(config),
         };

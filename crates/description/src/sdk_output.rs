@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use rashomon_plan::ClientConfig;
+
 use crate::stop_faults_program;
 
 /// The name of the folder, beside the log of each node. So no fault of a disk reaches it.
@@ -11,8 +13,11 @@ pub const SDK_FOLDER: &str = "sdk-output";
 pub(crate) const SDK_FOLDER_IN_CONTAINER: &str = "/sdk-output";
 /// If this library exists, the SDKs report to it and write no file. Outside of Antithesis, it is a stub that does nothing.
 pub const SDK_STUB: &str = "/usr/lib/libvoidstar.so";
-/// The SDK for Python prints a line that begins like this, and an empty one.
-pub(crate) const SDK_BANNER: &str = "Assertion output will be sent to: ";
+
+/// The variables that let a client program report to the folder of its assigned node.
+pub(crate) fn sdk_variables_of_client(config: &ClientConfig) -> BTreeMap<String, String> {
+    sdk_variables(&config.log.with_file_name(SDK_FOLDER), Some(config.number))
+}
 
 /// The variables for a server, or for the client with this number. Clients start together, and old SDKs overwrite a file that they share.
 pub(crate) fn sdk_variables(folder: &Path, client: Option<usize>) -> BTreeMap<String, String> {

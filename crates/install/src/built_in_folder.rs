@@ -1,10 +1,9 @@
 //! Files that are part of the binary, and are written to the cache when a run needs them.
 
+use std::error::Error;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-
-use rashomon_plan::SystemError;
 
 use crate::atomic_folder::create_atomically;
 
@@ -19,7 +18,7 @@ pub struct BuiltInFolder {
 
 impl BuiltInFolder {
     /// Creates the folder, unless it exists. Scripts are executable.
-    pub(crate) fn write_to(&self, folder: &Path) -> Result<(), SystemError> {
+    pub fn write_to(&self, folder: &Path) -> Result<(), Box<dyn Error + Send + Sync>> {
         if folder.is_dir() {
             return Ok(());
         }

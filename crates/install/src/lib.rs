@@ -10,6 +10,8 @@
 //! assert_eq!(install.select("3.5"), "3.5.21");
 //! ```
 
+mod atomic_folder;
+mod built_in_folder;
 mod error;
 mod fetch;
 mod image;
@@ -22,6 +24,8 @@ mod search_path;
 mod sources;
 mod tools;
 
+pub use atomic_folder::create_atomically;
+pub use built_in_folder::BuiltInFolder;
 pub use error::InstallError;
 pub use image::{Digest, HealthCheck, Image, RunOptions};
 pub use installer::Installer;

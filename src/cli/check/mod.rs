@@ -17,9 +17,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use anyhow::{Context, anyhow};
+use rashomon_clients::process::provide_python_package;
 use rashomon_command::remove_own_secrets;
 use rashomon_custom::{Launcher, check_with_program};
-use rashomon_description::provide_python_package;
 use rashomon_history as history;
 use rashomon_history::History;
 use rashomon_plan::{CheckResult, Plan};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use rashomon_description::http::{RESPONSE_BYTES_MAX, TransportFailure, body};
-use rashomon_description::short_reason;
+use rashomon_clients::http::{RESPONSE_BYTES_MAX, TransportFailure, body};
+use rashomon_clients::short_reason;
 use rashomon_plan::{Access, ClientConfig, Login, PauseGate, http_client};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use serde::de::DeserializeOwned;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rashomon_description::short_reason;
-use rashomon_description::stream::{check_plain, check_tls};
+use rashomon_clients::short_reason;
+use rashomon_clients::stream::{check_plain, check_tls};
 use rashomon_plan::{Access, AccessError, ClientConfig, Future, HealthProbe, NodeRole, NodeStatus};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Duration, Instant};

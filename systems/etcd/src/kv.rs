@@ -4,7 +4,7 @@
 //! `sets=text` a JSON list, too. Values that depend on what was read are written in a transaction that checks the
 //! revision of the last write. If another client was faster, that is a certain rejection.
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use rashomon_history::{Key, KeyRange, Outcome, Returned, Value};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -24,8 +24,8 @@ mod transactions;
 mod watch;
 mod wire;
 
+use rashomon_clients::lock::LockClient;
 use rashomon_description::NativeProtocol;
-use rashomon_description::lock::LockClient;
 use rashomon_history::etcd::StoreCall;
 use rashomon_history::{Call, Outcome, Returned};
 use rashomon_plan::{Client, ClientConfig, Future, HealthProbe, SystemError};

@@ -12,7 +12,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use rashomon_description::lock::{LockError, LockService, Rejection};
+use rashomon_clients::lock::{LockError, LockService, Rejection};
 use rashomon_history::Key;
 use rashomon_plan::{ClientConfig, Future};
 use tokio::task::AbortHandle;

@@ -6,7 +6,7 @@
 //!
 //! A request that only reads changes nothing, so there every error is `fail`.
 
-use rashomon_description::Certainty;
+use rashomon_clients::Certainty;
 use rashomon_history::Outcome;
 
 /// A request has no response, or an error.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use rashomon_history::etcd::{Received, Revision, StepType, StreamRequest, WatchEvent, WatchRequest, WatchResponse};
 use rashomon_history::{ErrorCode, Outcome};
 use serde::Deserialize;

@@ -3,7 +3,7 @@
 //! Values are stored as JSON: `12`, `"twelve"`. An empty register is a missing key, or `null`. The reply to a read does
 //! not show its type, so the name of the key does: `s7` is a set, `l7` a list, and all others are registers.
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use rashomon_history::{Call, Key, Returned, Value};
 use redis::Cmd;
 

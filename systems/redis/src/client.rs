@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use rashomon_history::{Call, ErrorCode, Outcome};
 use rashomon_plan::{Client, ClientConfig, Future};
 use tokio::time::Instant;

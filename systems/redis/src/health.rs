@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_description::short_reason;
-use rashomon_description::stream::{check_plain, check_tls};
+use rashomon_clients::short_reason;
+use rashomon_clients::stream::{check_plain, check_tls};
 use rashomon_plan::{Access, AccessError, ClientConfig, Future, HealthProbe, NeverPaused, NodeRole, NodeStatus};
 use redis::{Cmd, Value};
 use tokio::time::Instant;

@@ -27,8 +27,8 @@ mod transactions;
 
 pub use outcome::{ErrorRow, TABLE};
 
+use rashomon_clients::lock::LockClient;
 use rashomon_description::NativeProtocol;
-use rashomon_description::lock::LockClient;
 use rashomon_plan::{Client, ClientConfig, HealthProbe, SystemError};
 
 use settings::{Lock, Settings};

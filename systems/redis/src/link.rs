@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::{Buf, BytesMut};
-use rashomon_description::short_reason;
-use rashomon_description::stream::Stream;
+use rashomon_clients::short_reason;
+use rashomon_clients::stream::Stream;
 use rashomon_plan::{Access, ClientConfig, PauseGate};
 use redis::{Cmd, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

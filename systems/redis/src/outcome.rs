@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use rashomon_description::{Certainty, short_reason};
+use rashomon_clients::{Certainty, short_reason};
 use rashomon_history::Outcome;
 use redis::ServerError;
 

@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use redis::Value;
 use tokio::time::Instant;
 

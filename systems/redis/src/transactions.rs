@@ -1,6 +1,6 @@
 //! Transactions as `MULTI`, one command for each step, and `EXEC`.
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use rashomon_history::{Call, MicroOp, ReadValue, Returned};
 
 use crate::calls::{Exchange, Request};

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use rashomon_plan::{AccessError, ClientConfig, Future, HealthProbe, NodeRole, NodeStatus, SystemError};
 use tokio::time::{sleep, timeout};
 

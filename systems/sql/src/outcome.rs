@@ -2,7 +2,7 @@
 
 use std::io;
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use rashomon_history::ErrorCode::{InvalidResponse, Timeout};
 use rashomon_history::Outcome;
 use rashomon_plan::AccessError;

@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use bytes::BytesMut;
-use rashomon_description::stream::{Stream, tls_error};
+use rashomon_clients::stream::{Stream, tls_error};
 use rashomon_plan::Access;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

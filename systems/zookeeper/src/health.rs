@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use rashomon_description::short_reason;
-use rashomon_description::stream::{Stream, check_plain, check_tls};
+use rashomon_clients::short_reason;
+use rashomon_clients::stream::{Stream, check_plain, check_tls};
 use rashomon_plan::{AccessError, ClientConfig, Future, HealthProbe, NodeRole, NodeStatus, connection_problem};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::Instant;

@@ -25,8 +25,8 @@ mod wire;
 
 use std::time::Duration;
 
+use rashomon_clients::lock::LockClient;
 use rashomon_description::NativeProtocol;
-use rashomon_description::lock::LockClient;
 use rashomon_history::{Call, Outcome};
 use rashomon_plan::{Client, ClientConfig, Future, HealthProbe, SystemError};
 use tokio::time::Instant;

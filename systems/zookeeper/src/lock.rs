@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rashomon_description::lock::{LockError, LockService, Rejection};
+use rashomon_clients::lock::{LockError, LockService, Rejection};
 use rashomon_history::Key;
 use rashomon_plan::{ClientConfig, Future};
 use tokio::time::Instant;

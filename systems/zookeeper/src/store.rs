@@ -4,7 +4,7 @@
 //! if the version is still the same. An element of a set is a child node, and a value of a queue a child with a
 //! sequence number.
 
-use rashomon_description::short_reason;
+use rashomon_clients::short_reason;
 use rashomon_history::{Call, Key, Outcome, Returned, Value};
 use serde::de::DeserializeOwned;
 

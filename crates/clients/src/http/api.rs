@@ -220,11 +220,12 @@ impl Statuses {
     }
 
     /// Whether the meaning of a response may depend on its body.
-    pub(crate) fn reads_body(&self) -> bool {
+    pub fn reads_body(&self) -> bool {
         self.patterns().any(|pattern| pattern.status_code().is_none())
     }
 
-    pub(crate) fn check(&self) -> Result<(), String> {
+    /// Returns what is wrong with the first wrong entry.
+    pub fn check(&self) -> Result<(), String> {
         self.patterns().try_for_each(ResponsePattern::check)
     }
 
@@ -235,7 +236,7 @@ impl Statuses {
 
 impl ResponsePattern {
     /// `None` if it depends on the body.
-    pub(crate) fn status_code(&self) -> Option<u16> {
+    pub fn status_code(&self) -> Option<u16> {
         match self {
             Self::Status(code) => Some(*code),
             Self::Text(_) | Self::Body(_) => None,
@@ -266,23 +267,23 @@ impl ResponsePattern {
 
 impl HttpApi {
     /// All requests, with the names of their operations.
-    pub(crate) fn requests(&self) -> impl Iterator<Item = (&str, &Request)> {
+    pub fn requests(&self) -> impl Iterator<Item = (&str, &Request)> {
         let built_in = self.all_requests().into_iter().filter_map(|(name, request)| Some((name, request.as_ref()?)));
         built_in.chain(self.custom.iter().map(|(name, request)| (name.as_str(), request)))
     }
 
     /// The requests of [`Self::snapshots`], with their names.
-    pub(crate) fn snapshot_requests(&self) -> impl Iterator<Item = (&str, &Request)> {
+    pub fn snapshot_requests(&self) -> impl Iterator<Item = (&str, &Request)> {
         self.snapshots.iter().flat_map(|api| [("open", &api.open), ("read", &api.read), ("close", &api.close)])
     }
 
     /// The request for the operation with this name, if the API has one.
-    pub(crate) fn named(&self, f: &str) -> Option<&Request> {
+    pub fn named(&self, f: &str) -> Option<&Request> {
         self.requests().find_map(|(name, request)| (name == f).then_some(request))
     }
 
     /// All requests for built-in operations that an API can have, by the name of their call.
-    pub(crate) fn all_requests(&self) -> [(&'static str, &Option<Request>); 18] {
+    pub fn all_requests(&self) -> [(&'static str, &Option<Request>); 18] {
         [
             ("read", &self.read),
             ("write", &self.write),

@@ -2,13 +2,13 @@
 //!
 //! A request is sent once. Its status code and its body decide about the outcome: see [`Statuses`].
 
+pub mod api;
 mod cut_off;
 mod patterns;
 mod request;
 mod response;
 mod snapshot_release;
 mod snapshots;
-mod trial;
 mod values;
 
 #[cfg(test)]
@@ -27,24 +27,37 @@ use reqwest::header::LOCATION;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-use crate::description::http::{HttpApi, Request, ResponsePattern, Statuses};
 use crate::outcome::short_reason;
+use api::{HttpApi, Request, ResponsePattern, Statuses};
 use cut_off::PossibleResults;
-pub(crate) use request::fault_request;
-use request::{Origin, prepare};
+pub use request::{Origin, command, prepare};
 pub use response::{RESPONSE_BYTES_MAX, TransportFailure, body};
 use response::{Response, StatusMeaning};
 use snapshot_release::SnapshotRegistry;
-pub(crate) use snapshots::{SNAPSHOTS, SnapshotClient};
-pub(crate) use trial::try_requests;
-pub(crate) use values::{example_nodes, of_node};
+pub use snapshots::SNAPSHOTS;
+use snapshots::SnapshotClient;
+pub use values::{of_node, ttl_ms};
 
 /// Redirects that are followed for one request.
 const REDIRECTS_MAX: u32 = 3;
 const ACCEPTED: u16 = 202;
 
+/// A client of this API. `deferrable` are the operations of the user that may take effect after their response.
+pub fn client(
+    api: &HttpApi,
+    deferrable: BTreeSet<String>,
+    config: &ClientConfig,
+) -> Result<Box<dyn Client>, reqwest::Error> {
+    let client = HttpClient::new(api, deferrable, config)?;
+    let uses_snapshots = config.settings.get(SNAPSHOTS).is_none_or(|value| value != "false");
+    Ok(match api.snapshots.clone().filter(|_| uses_snapshots) {
+        Some(snapshots) => Box::new(SnapshotClient::new(client, snapshots, config.is_pinned)),
+        None => Box::new(client),
+    })
+}
+
 /// One client of one node.
-pub(crate) struct HttpClient {
+struct HttpClient {
     http: reqwest::Client,
     api: Arc<HttpApi>,
     /// The operations of the user that may take effect after their response.
@@ -78,11 +91,7 @@ struct Redirects {
 }
 
 impl HttpClient {
-    pub(crate) fn new(
-        api: &HttpApi,
-        deferrable: BTreeSet<String>,
-        config: &ClientConfig,
-    ) -> Result<Self, reqwest::Error> {
+    fn new(api: &HttpApi, deferrable: BTreeSet<String>, config: &ClientConfig) -> Result<Self, reqwest::Error> {
         Ok(Self {
             http: http_client(&config.access).build()?,
             api: Arc::new(api.clone()),

@@ -3,8 +3,8 @@
 use rashomon_history::Call;
 use serde_json::Value as Json;
 
+use super::api::{BodyPattern, Request, ResponsePattern, Statuses};
 use super::response::{Response, StatusMeaning, returns_value};
-use crate::description::http::{BodyPattern, Request, ResponsePattern, Statuses};
 
 impl Response {
     /// The meaning that the description gives to this response. Entries about the body come before status codes, and the lists of

@@ -1,6 +1,5 @@
 //! Builds the request for a call from the templates of the description.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use minijinja::Value;
@@ -11,21 +10,20 @@ use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Method, Url};
 use serde_json::Value as Json;
 
+use super::api::{HttpApi, Request};
 use super::values;
-use crate::Description;
-use crate::description::CustomFault;
-use crate::description::http::{HttpApi, Request};
 
 /// Where a request goes.
 #[derive(Clone, Copy)]
-pub(super) struct Origin {
+pub struct Origin {
     /// `http` or `https`.
-    pub(super) scheme: &'static str,
-    pub(super) address: SocketAddr,
+    pub scheme: &'static str,
+    /// The address of the node.
+    pub address: SocketAddr,
 }
 
 /// The request for a call to this node, which has these values. The error says what is wrong with a template.
-pub(super) fn prepare(
+pub fn prepare(
     api: &HttpApi,
     request: &Request,
     call: &Call,
@@ -56,25 +54,8 @@ pub(super) fn prepare(
 }
 
 /// The call for a request that has neither a value nor a result, like a delete.
-pub(super) fn command() -> Call {
+pub fn command() -> Call {
     Call::Delete { key: "".into() }
-}
-
-/// The `request` of a fault for the node with this index. It has the headers of `[http]`, which may be needed to log in.
-pub(crate) fn fault_request(
-    description: &Description,
-    fault: &CustomFault,
-    nodes: &[SocketAddr],
-    index: usize,
-    settings: &BTreeMap<String, String>,
-) -> Result<Option<PreparedRequest>, String> {
-    let Some(line) = &fault.request else { return Ok(None) };
-    let request = Request { request: line.clone(), body: fault.body.clone(), ..Request::default() };
-    let api = description.http.clone().unwrap_or_default();
-    let values = values::of_node(nodes, index, settings);
-    let origin = Origin { scheme: description.scheme(), address: nodes[index] };
-    let prepared = prepare(&api, &request, &command(), origin, &values);
-    prepared.map(Some).map_err(|problem| format!("in the request of the fault {}: {problem}", fault.name))
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ use reqwest::header::TRANSFER_ENCODING;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value as Json, json};
 
+use super::api::{Request, Statuses};
 use super::cut_off::PossibleResults;
-use crate::description::http::{Request, Statuses};
 use crate::outcome::{parse_numbers, short_reason};
 
 /// A response, as far as it arrived.
@@ -260,7 +260,7 @@ mod tests {
     use rashomon_history::Value;
 
     use super::*;
-    use crate::description::http::ResponsePattern;
+    use crate::http::api::ResponsePattern;
 
     fn outcome(status: u16, body: &str, call: &Call, request: Json) -> Result<Outcome, String> {
         let request: Request = serde_json::from_value(request).unwrap();

@@ -13,8 +13,8 @@ use tokio::sync::{RwLock, RwLockReadGuard};
 use tokio::time::{Instant, timeout_at};
 
 use super::HttpClient;
+use super::api::Request;
 use super::request::command;
-use crate::description::http::Request;
 
 /// A single conflict must not end the snapshots, because old ones find the most bugs.
 const MIN_FAILURE_TIME: Duration = Duration::from_secs(1);

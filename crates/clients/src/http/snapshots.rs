@@ -14,11 +14,11 @@ use rashomon_plan::{Client, Future};
 use tokio::time::Instant;
 
 use super::HttpClient;
+use super::api::{Request, SnapshotApi};
 use super::request::command;
-use crate::description::http::{Request, SnapshotApi};
 
 /// The setting that turns them off. An open snapshot keeps a server from reusing space, so some runs must do without.
-pub(crate) const SNAPSHOTS: &str = "snapshots";
+pub const SNAPSHOTS: &str = "snapshots";
 /// A client opens a snapshot with one of this many reads.
 const READS_PER_SNAPSHOT: u64 = 8;
 /// Per client. The oldest one is closed to make room.
@@ -29,7 +29,7 @@ const UNKNOWN_NAME: &str = "s0";
 /// All clients share it, so no name is used twice.
 static LAST_NUMBER: AtomicU64 = AtomicU64::new(0);
 
-pub(crate) struct SnapshotClient {
+pub(super) struct SnapshotClient {
     client: HttpClient,
     api: SnapshotApi,
     /// A client of the harness, such as one that tests the recovery, opens no snapshots.
@@ -47,7 +47,7 @@ struct Snapshot {
 }
 
 impl SnapshotClient {
-    pub(crate) fn new(client: HttpClient, api: SnapshotApi, is_pinned: bool) -> Self {
+    pub(super) fn new(client: HttpClient, api: SnapshotApi, is_pinned: bool) -> Self {
         Self { client, api, is_pinned, reads: 0, open: VecDeque::new() }
     }
 

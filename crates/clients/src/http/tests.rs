@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::*;
-use crate::test_config::{config, description};
+use crate::test_config::config;
 
 /// A server that returns this to every request, and reports what it got.
 async fn server(response: &str) -> (SocketAddr, UnboundedReceiver<String>) {
@@ -32,19 +32,27 @@ fn response(status: &str, body: &str) -> String {
 }
 
 const API: &str = r#"
-protocol = "http"
 [http]
 read = { request = "GET /kv/{{ key }}", value = "/value" }
 write = "PUT /kv/{{ key }}"
 cas = { request = "POST /kv/{{ key }}", body = '{"old":{{ from }},"new":{{ to }}}', headers = { X-Node = "{{ name }}" } }
 "#;
 
+/// A client for the table `[http]` in this text.
+fn client_of(toml: &str, config: &ClientConfig) -> Box<dyn Client> {
+    #[derive(serde::Deserialize)]
+    struct File {
+        http: HttpApi,
+    }
+    client(&toml::from_str::<File>(toml).unwrap().http, BTreeSet::new(), config).unwrap()
+}
+
 async fn call(api: &str, nodes: &[SocketAddr], call: Call) -> Outcome {
     call_and_responder(api, nodes, call).await.0
 }
 
 async fn call_and_responder(api: &str, nodes: &[SocketAddr], call: Call) -> (Outcome, Option<usize>) {
-    let mut client = description(api).client(&[], &Default::default(), &config(nodes)).unwrap();
+    let mut client = client_of(api, &config(nodes));
     (client.call(&call, Instant::now() + Duration::from_secs(20)).await, client.responding_node())
 }
 
@@ -160,17 +168,13 @@ async fn a_response_that_may_be_cut_off_has_an_unknown_outcome() {
         (format!("{chunked}1\r\n1\r\n"), None),
         (format!("{chunked}1\r\n1\r\n0\r\n\r\n"), Some(1)),
     ];
-    let description = description(&API.replace(", value = \"/value\"", ""));
+    let api = API.replace(", value = \"/value\"", "");
     for (response, expected) in cases {
         let (node, _requests) = server(&response).await;
         let config = config(&[node]);
         let deadline = Instant::now() + Duration::from_secs(20);
-        description.client(&[], &Default::default(), &config).unwrap().call(&write(), deadline).await;
-        let read = description
-            .client(&[], &Default::default(), &config)
-            .unwrap()
-            .call(&Call::Read { key: "r1".into() }, deadline)
-            .await;
+        client_of(&api, &config).call(&write(), deadline).await;
+        let read = client_of(&api, &config).call(&Call::Read { key: "r1".into() }, deadline).await;
         match expected {
             Some(value) => assert_eq!(read, Outcome::Ok(Returned::Value(value.into())), "{response}"),
             None => assert!(matches!(read, Outcome::Info(_)), "{response}: {read:?}"),
@@ -200,9 +204,9 @@ async fn failure_with_snapshots(
     });
     let requests =
         "open = 'PUT /{{ snapshot }}'\nread = 'GET /{{ snapshot }}/{{ key }}'\nclose = 'DELETE /{{ snapshot }}'";
-    let description = description(&format!("{API}[http.snapshots]\n{requests}"));
+    let api = format!("{API}[http.snapshots]\n{requests}");
     let of_workload = rashomon_plan::ClientConfig { is_pinned: false, ..config(&[address]) };
-    let mut client = description.client(&[], &Default::default(), &of_workload).unwrap();
+    let mut client = client_of(&api, &of_workload);
     for _ in 0..20 {
         let outcome = client.call(&Call::Read { key: "r1".into() }, Instant::now() + Duration::from_secs(20)).await;
         if !matches!(outcome, Outcome::Ok(_)) {

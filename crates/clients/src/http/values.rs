@@ -6,11 +6,9 @@ use std::net::{IpAddr, SocketAddr};
 use minijinja::{Value, context};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rashomon_history::Call;
+use rashomon_plan::LockSettings;
 use serde::Serialize;
 use serde_json::Value as Json;
-
-use crate::Description;
-use crate::template::{NodeValues, ttl_ms};
 
 /// The characters that may have a meaning in a segment of a path, or in a parameter of a query.
 const RESERVED: &AsciiSet =
@@ -25,7 +23,13 @@ struct Node {
     port: u16,
 }
 
-pub(crate) fn of_node(nodes: &[SocketAddr], assigned_node: usize, settings: &BTreeMap<String, String>) -> Value {
+/// How long the leases of locks last in a run with these settings, in milliseconds.
+pub fn ttl_ms(settings: &BTreeMap<String, String>) -> u64 {
+    LockSettings::of(&settings.clone().into_iter().collect()).ttl_ms
+}
+
+/// The values of the templates for the node with the index `assigned_node`.
+pub fn of_node(nodes: &[SocketAddr], assigned_node: usize, settings: &BTreeMap<String, String>) -> Value {
     let node = |(position, address): (usize, &SocketAddr)| Node {
         number: position + 1,
         name: format!("n{}", position + 1),
@@ -77,10 +81,4 @@ fn escape_texts(json: &mut Json) {
         Json::Object(fields) => fields.values_mut().for_each(escape_texts),
         Json::Null | Json::Bool(_) | Json::Number(_) => {}
     }
-}
-
-/// Nodes that look like those of a run, to try templates.
-pub(crate) fn example_nodes(description: &Description) -> Vec<SocketAddr> {
-    let nodes = NodeValues::examples(description.nodes);
-    nodes.iter().enumerate().map(|(index, node)| (node.ip, description.port_of(index, nodes.len())).into()).collect()
 }

@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 use super::service::{LockError, LockService};
 
-pub(crate) struct DescribedLocks {
+/// The sessions and locks behind any client that can acquire and release.
+pub struct DescribedLocks {
     client: Box<dyn Client>,
     ttl: Duration,
     owner: Value,
@@ -20,7 +21,8 @@ pub(crate) struct DescribedLocks {
 }
 
 impl DescribedLocks {
-    pub(crate) fn new(client: Box<dyn Client>, config: &ClientConfig) -> Self {
+    /// Sends its commands through `client`.
+    pub fn new(client: Box<dyn Client>, config: &ClientConfig) -> Self {
         Self { client, ttl: config.ttl, owner: Value::Nil, held: BTreeMap::new() }
     }
 

@@ -21,6 +21,6 @@ mod service;
 mod state;
 
 pub use client::LockClient;
-pub(crate) use described::DescribedLocks;
+pub use described::DescribedLocks;
 pub use guarded_store::GuardedStore;
 pub use service::{LockError, LockService, Rejection};

@@ -10,7 +10,6 @@ mod program;
 mod python;
 #[cfg(test)]
 mod tests;
-mod tools;
 
 use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
@@ -23,13 +22,12 @@ use serde::Serialize;
 use serde_json::{Map, Value as Json};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::Description;
 use crate::outcome::{parse_numbers, short_reason};
 pub use exit::EXIT_CODES_OF_IO;
 use pipe::{Pipe, Reply};
-pub(crate) use program::{Program, Running};
+pub use program::Program;
+use program::Running;
 pub use python::provide_python_package;
-pub(crate) use tools::ClientTools;
 
 /// A program that gives up at the deadline has this much time to report it, and keeps running.
 const GRACE: Duration = Duration::from_millis(250);
@@ -42,7 +40,7 @@ const MIN_START_DEADLINE: Duration = Duration::from_secs(30);
 const EXITS_MAX: u32 = 3;
 
 /// One client and its program.
-pub(crate) struct ProcessClient {
+pub struct ProcessClient {
     program: Program,
     /// How long the program may take until it reads its first call.
     start_deadline: Duration,
@@ -69,11 +67,11 @@ struct Invocation<'a> {
 }
 
 impl ProcessClient {
-    pub(crate) fn new(description: &Description, tools: &ClientTools, config: &ClientConfig) -> Result<Self, String> {
-        Ok(Self {
-            program: Program::new(description, tools, &tools.fill("client", &description.client)?, config)
-                .with_assertions(config),
-            start_deadline: MIN_START_DEADLINE.max(Duration::from_secs(description.ready_s)),
+    /// `ready_deadline` is how long the servers may take to start. The program gets at least as long.
+    pub fn new(program: Program, ready_deadline: Duration, config: &ClientConfig) -> Self {
+        Self {
+            program,
+            start_deadline: MIN_START_DEADLINE.max(ready_deadline),
             process: config.number,
             node: format!("n{}", config.assigned_node + 1),
             nodes: config.nodes.len(),
@@ -83,7 +81,7 @@ impl ProcessClient {
             has_responded: false,
             exits: 0,
             is_broken: false,
-        })
+        }
     }
 
     async fn outcome(&mut self, call: &Call, until: Instant) -> Outcome {

@@ -12,6 +12,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 /// The longest line that a program may print.
 const LINE_BYTES_MAX: usize = 16 << 20;
 const UNASKED: &str = "it printed a line that is not the answer to a call";
+/// The Antithesis SDK for Python prints a line that begins like this, and an empty one.
+const SDK_BANNER: &str = "Assertion output will be sent to: ";
 const POLL_EVERY: Duration = Duration::from_millis(2);
 
 pub(super) struct Pipe {
@@ -88,7 +90,7 @@ impl Pipe {
 
     async fn read_reply(&mut self) -> Reply {
         match self.read_line().await {
-            Reply::Line(line) if line.starts_with(crate::sdk_output::SDK_BANNER) => {
+            Reply::Line(line) if line.starts_with(SDK_BANNER) => {
                 let _empty_line = self.read_line().await;
                 self.read_line().await
             }

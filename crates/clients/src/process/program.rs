@@ -10,18 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rashomon_command::{Guard, Namespace, ObservedChild, clean_environment};
-use rashomon_install::Programs;
 use rashomon_plan::ClientConfig;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::ChildStdout;
 
-use super::{ClientTools, provide_python_package};
-use crate::Description;
-use crate::sdk_output::{SDK_FOLDER, sdk_variables};
+use super::provide_python_package;
 
 /// How to start it.
 #[derive(Clone, Debug)]
-pub(crate) struct Program {
+pub struct Program {
     path: PathBuf,
     argv: Vec<String>,
     folder: Option<PathBuf>,
@@ -34,8 +31,8 @@ pub(crate) struct Program {
 }
 
 /// A running program. It is killed when this is dropped, together with everything that it started.
-pub(crate) struct Running {
-    pub(crate) child: ObservedChild,
+pub(super) struct Running {
+    pub(super) child: ObservedChild,
     /// The size of the log when it started, in bytes.
     log_start: u64,
     _guard: Guard,
@@ -43,7 +40,7 @@ pub(crate) struct Running {
 
 impl Running {
     /// Waits until the program has ended.
-    pub(crate) async fn wait(&mut self) -> io::Result<ExitStatus> {
+    pub(super) async fn wait(&mut self) -> io::Result<ExitStatus> {
         let mut interval = MIN_EXIT_POLL;
         loop {
             if let Some(status) = self.child.try_wait()? {
@@ -77,14 +74,19 @@ const LINE_BYTES_MAX: u64 = 4096;
 const READ_DEADLINE: Duration = Duration::from_millis(100);
 
 impl Program {
-    /// The program with these words, for a client with this config.
-    pub(crate) fn new(description: &Description, tools: &ClientTools, argv: &[String], config: &ClientConfig) -> Self {
-        let addresses: Vec<String> = config.nodes.iter().map(SocketAddr::to_string).collect();
+    /// Runs the file at `path` in `folder`. `argv` starts with its name, and `passed` are the only variables that it inherits.
+    pub fn new(path: PathBuf, argv: Vec<String>, folder: Option<PathBuf>, passed: Vec<(OsString, OsString)>) -> Self {
+        Self { path, argv, folder, environment: Vec::new(), passed, log: PathBuf::new(), network: None, files: None }
+    }
+
+    /// Runs it as the client with this config. `roles` has the name of each role, and the addresses of its nodes.
+    pub fn for_client(self, config: &ClientConfig, roles: &[(&str, Vec<SocketAddr>)]) -> Self {
+        let list = |addresses: &[SocketAddr]| Vec::from_iter(addresses.iter().map(SocketAddr::to_string)).join(" ");
         let mut environment = vec![
             ("RASHOMON_CLIENT".to_owned(), config.number.to_string()),
             ("RASHOMON_NODE".to_owned(), format!("n{}", config.assigned_node + 1)),
-            ("RASHOMON_ADDRESS".to_owned(), addresses[config.assigned_node].clone()),
-            ("RASHOMON_ADDRESSES".to_owned(), addresses.join(" ")),
+            ("RASHOMON_ADDRESS".to_owned(), config.nodes[config.assigned_node].to_string()),
+            ("RASHOMON_ADDRESSES".to_owned(), list(&config.nodes)),
         ];
         if config.resource.is_some() || config.settings.contains_key("ttl") {
             environment.push(("RASHOMON_TTL_MS".to_owned(), config.ttl.as_millis().to_string()));
@@ -92,52 +94,32 @@ impl Program {
         let variable = |name: &str| name.to_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
         let settings = config.settings.iter();
         environment.extend(settings.map(|(name, value)| (format!("RASHOMON_SET_{}", variable(name)), value.clone())));
-        for role in &description.roles {
-            let has_role = |index: &usize| description.role_of(*index, addresses.len()) == Some(role);
-            let own: Vec<&str> = (0..addresses.len()).filter(has_role).map(|index| addresses[index].as_str()).collect();
-            environment.push((format!("RASHOMON_ROLE_{}", variable(&role.name)), own.join(" ")));
-        }
+        environment.extend(roles.iter().map(|(name, own)| (format!("RASHOMON_ROLE_{}", variable(name)), list(own))));
         let log = config.log.clone();
         let network = config.namespace.clone();
         let files = config.files.clone();
-        Self { environment, log, network, files, ..Self::without_cluster(description, tools, argv) }
-    }
-
-    /// The program with these words, if it needs no node.
-    pub(crate) fn without_cluster(description: &Description, tools: &ClientTools, argv: &[String]) -> Self {
-        let argv: Vec<String> = argv.iter().map(|word| description.resolve(word.clone())).collect();
-        let mut passed = description.passed_variables();
-        passed.extend(tools.programs.iter().flat_map(Programs::environment));
-        Self {
-            path: tools.path(argv.first().map_or("", String::as_str)),
-            argv,
-            folder: description.folder().map(PathBuf::from),
-            environment: Vec::new(),
-            passed,
-            log: PathBuf::new(),
-            network: None,
-            files: None,
-        }
+        Self { environment, log, network, files, ..self }
     }
 
     /// Lets it see the `/tmp` and the home folder of the assigned node.
-    pub(crate) fn with_node_files(mut self, config: &ClientConfig) -> Self {
+    pub fn with_node_files(mut self, config: &ClientConfig) -> Self {
         self.files.clone_from(&config.node_files);
         self
     }
 
-    /// Lets the SDKs of Antithesis report to the folder of the assigned node.
-    pub(crate) fn with_assertions(mut self, config: &ClientConfig) -> Self {
-        self.environment.extend(sdk_variables(&config.log.with_file_name(SDK_FOLDER), Some(config.number)));
+    /// Adds variables to those of [`for_client`](Self::for_client).
+    pub fn with_variables(mut self, variables: impl IntoIterator<Item = (String, String)>) -> Self {
+        self.environment.extend(variables);
         self
     }
 
     /// The command for messages.
-    pub(crate) fn name(&self) -> String {
+    pub fn name(&self) -> String {
         self.argv.join(" ")
     }
 
-    pub(crate) fn command_without_timeout(&self) -> std::process::Command {
+    /// The command with its environment, in its namespaces.
+    pub fn command_without_timeout(&self) -> std::process::Command {
         let mut command = std::process::Command::new(&self.path);
         clean_environment(&mut command)
             .args(self.argv.iter().skip(1))
@@ -154,14 +136,14 @@ impl Program {
     }
 
     /// `timeout` is how long each of its operations may take.
-    pub(crate) fn command(&self, timeout: Duration) -> std::process::Command {
+    pub fn command(&self, timeout: Duration) -> std::process::Command {
         let mut command = self.command_without_timeout();
         command.env("RASHOMON_TIMEOUT_MS", timeout.as_millis().max(1).to_string());
         command
     }
 
     /// Starts it, with the `timeout` of [`command`](Self::command).
-    pub(crate) fn start(&self, stdin: Stdio, timeout: Duration) -> io::Result<Running> {
+    pub(super) fn start(&self, stdin: Stdio, timeout: Duration) -> io::Result<Running> {
         let mut command = self.command(timeout);
         command.stdin(stdin).stdout(Stdio::piped()).stderr(self.open_log()?);
         let guard = Guard::new(&mut command)?;
@@ -171,7 +153,7 @@ impl Program {
     }
 
     /// The end of what was logged since the program started. All clients of a node share the log.
-    pub(crate) fn end_of_log(&self, running: &Running) -> io::Result<String> {
+    pub(super) fn end_of_log(&self, running: &Running) -> io::Result<String> {
         let mut log = File::open(&self.log)?;
         let start = log.metadata()?.len().saturating_sub(LOG_END_BYTES).max(running.log_start);
         log.seek(SeekFrom::Start(start))?;
@@ -181,7 +163,7 @@ impl Program {
     }
 
     /// Runs it to its end, and returns the first line that it prints; `None` if it fails. The caller sets the deadline.
-    pub(crate) async fn first_line(&self, timeout: Duration) -> Option<String> {
+    pub async fn first_line(&self, timeout: Duration) -> Option<String> {
         let mut running = self.start(Stdio::null(), timeout).ok()?;
         let mut stdout = running.take_stdout()?;
         let mut line = Vec::new();
@@ -205,7 +187,7 @@ impl Program {
 
     /// Runs it, and passes each line that it prints to `report`, until it ends or prints nothing for `timeout`. It has
     /// `start_deadline` for its first line.
-    pub(crate) async fn watch(&self, start_deadline: Duration, timeout: Duration, report: impl Fn(&str)) -> Option<()> {
+    pub async fn watch(&self, start_deadline: Duration, timeout: Duration, report: impl Fn(&str)) -> Option<()> {
         let mut running = self.start(Stdio::null(), timeout).ok()?;
         let mut stdout = running.take_stdout()?;
         let mut deadline = start_deadline;

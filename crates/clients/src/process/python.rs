@@ -7,9 +7,7 @@ use std::process::Command;
 use std::sync::LazyLock;
 
 use rashomon_custom::PYTHON_PACKAGE;
-use rashomon_install::Installer;
-
-use crate::BuiltInFolder;
+use rashomon_install::{BuiltInFolder, Installer};
 
 /// `None` if the cache can't be written. Then programs need the wheel.
 static FOLDER: LazyLock<Option<PathBuf>> = LazyLock::new(|| {

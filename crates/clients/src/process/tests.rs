@@ -6,13 +6,18 @@ use std::path::Path;
 use rashomon_history::{Returned, Value};
 
 use super::*;
-use crate::test_config::{config, description};
+use crate::test_config::config;
 
 /// A client whose program is this shell script.
 fn client(script: &str, log: &Path) -> Box<dyn Client> {
-    let description = description(&format!("protocol = \"process\"\nclient = [\"sh\", \"-c\", '''{script}''']"));
+    client_with(&["sh", "-c", script], log)
+}
+
+fn client_with(argv: &[&str], log: &Path) -> Box<dyn Client> {
     let nodes = ["10.0.0.1:80".parse().unwrap(), "10.0.0.2:80".parse().unwrap()];
-    description.client(&[], &Default::default(), &ClientConfig { log: log.into(), ..config(&nodes) }).unwrap()
+    let config = ClientConfig { log: log.into(), ..config(&nodes) };
+    let program = Program::new(argv[0].into(), argv.iter().copied().map(Into::into).collect(), None, Vec::new());
+    Box::new(ProcessClient::new(program.for_client(&config, &[]), LONG, &config))
 }
 
 async fn read(client: &mut dyn Client, timeout: Duration) -> Outcome {
@@ -100,13 +105,8 @@ async fn a_program_that_exits_is_started_again() {
 
 #[tokio::test]
 async fn a_program_that_is_missing_or_prints_invalid_output_is_reported() {
-    let mut missing = description("protocol = \"process\"\nclient = [\"/no/such/program\"]").client(
-        &[],
-        &Default::default(),
-        &config(&["10.0.0.1:80".parse().unwrap()]),
-    );
-    let missing = missing.as_mut().unwrap();
-    assert_reason(&read(&mut **missing, LONG).await, true, "can't start the client `/no/such/program`: No such file");
+    let mut missing = client_with(&["/no/such/program"], Path::new(""));
+    assert_reason(&read(&mut *missing, LONG).await, true, "can't start the client `/no/such/program`: No such file");
     assert!(missing.is_broken());
     let cases = [
         ("read -r call; echo connected", "not a JSON object: connected"),

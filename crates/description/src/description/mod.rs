@@ -8,7 +8,6 @@ mod container;
 mod defaults;
 mod effects;
 mod faults;
-pub mod http;
 mod misplaced_fields;
 mod parts;
 pub(crate) mod promises;
@@ -27,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use rashomon_clients::http::api::HttpApi;
 use rashomon_command::{RunError, masked, remove_own_secrets, run_watched};
 use rashomon_custom::WorkloadDefinition;
 use rashomon_install::Install;
@@ -189,7 +189,7 @@ pub struct Description {
     pub client: Vec<String>,
     /// The request of each operation, for `protocol = "http"`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub http: Option<Box<http::HttpApi>>,
+    pub http: Option<Box<HttpApi>>,
     /// Makes the built-in clients and the requests of faults use TLS. Probes use it for `https://` URLs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,

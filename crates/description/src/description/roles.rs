@@ -126,7 +126,7 @@ impl Description {
     }
 
     /// Makes the numbers of nodes fit the roles. A number that is not the default stays, and is checked later.
-    pub(super) fn fit_nodes_to_roles(&mut self) {
+    pub(crate) fn fit_nodes_to_roles(&mut self) {
         if self.roles.is_empty() {
             return;
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
+use rashomon_clients::http::of_node;
 use rashomon_custom::{InvariantProgram, Launcher};
 use rashomon_history::{Call, Outcome, Returned, Value};
 use rashomon_plan::{Client, ClientConfig, Future, Invariant, InvariantProbe, Login, SystemError, parse_duration};
@@ -13,9 +14,9 @@ use rashomon_template::fill;
 use reqwest::Url;
 use tokio::time::Instant;
 
+use crate::client_tools::ClientTools;
 use crate::description::InvariantRule;
-use crate::http::{example_nodes, of_node};
-use crate::process::{ClientTools, Program};
+use crate::requests::example_nodes;
 use crate::{Description, NativeProtocol, Protocol};
 
 const DEFAULT_SECONDS: u16 = 10;
@@ -76,7 +77,7 @@ impl Description {
                 Box::new(Query { call: Call::custom_read("query", "", [query.as_str().into()]), timeout, client }),
             )
         } else if !rule.program.is_empty() {
-            let program = Program::new(self, tools, &tools.fill("program", &rule.program)?, config);
+            let program = self.client_program(tools, &tools.fill("program", &rule.program)?, config);
             // The program has time to report that its own requests were late.
             let launcher: Launcher = Arc::new(move |_| Ok(program.command(timeout / 2)));
             ("a program", Box::new(Blocking(Some(InvariantProgram::new(&rule.name, &rule.program, launcher, timeout)))))

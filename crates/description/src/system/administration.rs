@@ -16,7 +16,7 @@ use rashomon_workloads::WorkloadRef;
 
 use super::DescribedSystem;
 use crate::description::{CustomFault, Step};
-use crate::http::fault_request;
+use crate::requests::fault_request;
 use crate::template::{NodeValues, Template};
 
 /// The nodes of each custom fault. Each step of a round needs them, and a template may take a new process.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use rashomon_clients::http::SNAPSHOTS;
 use rashomon_core::NodeId;
 use rashomon_nemesis::{DiskBehavior, Exclusions, FaultKind};
 use rashomon_plan::{
@@ -13,7 +14,6 @@ use rashomon_workloads::{DISCOVERY, WorkloadRef};
 
 use super::{DescribedSystem, LIST_DELAY, test_commands};
 use crate::description::DiskModel;
-use crate::http::SNAPSHOTS;
 use crate::{Description, NativeProtocol, Protocol};
 
 /// Less than a page, and many pages. ZooKeeper rejects a megabyte.

@@ -35,13 +35,14 @@ use rashomon_workloads::{DISCOVERY, Parameters, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use rashomon_clients::lock::GuardedStore;
+use rashomon_install::BuiltInFolder;
 use rashomon_install::{InstallError, Installer, Programs};
 
+use crate::client_tools::ClientTools;
 use crate::description::Role;
-use crate::lock::GuardedStore;
-use crate::process::ClientTools;
 use crate::template::{NodeValues, Template};
-use crate::{BuiltInFolder, Description, NativeProtocol, Protocol};
+use crate::{Description, NativeProtocol, Protocol};
 
 /// The setting with the bound that the workload `discovery` checks.
 const LIST_DELAY: &str = "list_delay";

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use rashomon_checker::Options;
 use rashomon_checker::transactions::Consistency;
+use rashomon_clients::http::api::{HttpApi, ResponsePattern, Statuses};
+use rashomon_clients::short_reason;
 use rashomon_core::list_nodes;
 use rashomon_history::{Call, ErrorCode, MicroOp, Operation, Outcome, Returned, Value};
 use rashomon_nemesis::FaultKind;
@@ -16,9 +18,8 @@ use rashomon_verdict::{Anomaly, KnownKind, MissingStatus, Remark, Verdict, Verdi
 use rashomon_workloads::{Parameters, RequestedConsistency};
 
 use super::DescribedSystem;
-use crate::description::http::{HttpApi, ResponsePattern, Statuses};
 use crate::description::promises::Evidence;
-use crate::{Description, Protocol, short_reason};
+use crate::{Description, Protocol};
 
 /// The time limit for one more check of the history.
 const RECHECK_TIME: Duration = Duration::from_secs(1);

@@ -11,8 +11,7 @@ use rashomon_sandbox::{Container, resolve_in};
 
 use super::DescribedSystem;
 use crate::container_helper::{container_file, on_machine};
-use crate::process::Program;
-use crate::sdk_output::{SDK_FOLDER_IN_CONTAINER, sdk_variables};
+use crate::sdk_output::{SDK_FOLDER_IN_CONTAINER, sdk_variables, sdk_variables_of_client};
 use crate::template::{Command, Target};
 
 /// It has one folder for each *template*: a set of commands that work together.
@@ -102,8 +101,8 @@ impl TestCommands for DescribedSystem {
     ) -> Result<std::process::Command, SystemError> {
         let tools = self.client_tools(plan)?;
         let Some(node) = test.node else {
-            let program = Program::new(&self.description, tools, &test.argv, config);
-            let mut process = program.with_assertions(config).command_without_timeout();
+            let program = self.description.client_program(tools, &test.argv, config);
+            let mut process = program.with_variables(sdk_variables_of_client(config)).command_without_timeout();
             for (variable, options) in RUNNER_OPTIONS {
                 let of_user = process.get_envs().find(|(name, _)| *name == variable).and_then(|(_, value)| value);
                 let options = format!("{options} {}", of_user.unwrap_or_default().to_string_lossy());
@@ -113,7 +112,7 @@ impl TestCommands for DescribedSystem {
         };
         let environment = sdk_variables(SDK_FOLDER_IN_CONTAINER.as_ref(), Some(config.number));
         let helper = on_machine(Command { argv: test.argv.clone(), environment, target: Target::Container(0) }, node)?;
-        let mut process = Program::without_cluster(&self.description, tools, &helper.argv).command_without_timeout();
+        let mut process = self.description.program(tools, &helper.argv).command_without_timeout();
         process.envs(helper.environment);
         Ok(process)
     }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use rashomon_clients::http::SNAPSHOTS;
 use rashomon_plan::{TEST_COMMANDS, VALUE_BYTES, values_per_read};
 use rashomon_workloads::{DISCOVERY, WorkloadRef};
 use serde::Serialize;
 
 use super::{DescribedSystem, LIST_DELAY};
 use crate::description::Probe;
-use crate::http::SNAPSHOTS;
 use crate::template::variables::words_in_tags;
 use crate::{Description, NativeProtocol, Protocol};
 

@@ -10,7 +10,7 @@ use rashomon_plan::TEST_COMMANDS;
 use rashomon_workloads::WorkloadRef;
 
 use crate::Description;
-use crate::process::{ClientTools, Program};
+use crate::client_tools::ClientTools;
 
 impl Description {
     /// Creates all supported workloads, the default first.
@@ -35,7 +35,7 @@ impl Description {
             };
             let tools = tools.get_or_init(prepare).as_ref().map_err(|error| io::Error::other(error.as_str()))?;
             let argv = tools.fill("the command", argv).map_err(io::Error::other)?;
-            Ok(Program::without_cluster(&description, tools, &argv).command_without_timeout())
+            Ok(description.program(tools, &argv).command_without_timeout())
         })
     }
 }

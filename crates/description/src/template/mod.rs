@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use minijinja::{Value, context};
+use rashomon_clients::http::ttl_ms;
 use rashomon_history::shortened;
-use rashomon_plan::LockSettings;
 use rashomon_template::{fill, parse_condition};
 use serde::Serialize;
 
@@ -76,11 +76,6 @@ pub struct Template<'a> {
 pub struct TemplateError {
     field: String,
     problem: String,
-}
-
-/// How long the leases of locks last in a run with these settings, in milliseconds.
-pub(crate) fn ttl_ms(settings: &BTreeMap<String, String>) -> u64 {
-    LockSettings::of(&settings.clone().into_iter().collect()).ttl_ms
 }
 
 impl NodeValues {

@@ -5,8 +5,8 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, Result};
+use rashomon_clients::process::provide_python_package;
 use rashomon_command::inherited_variables;
-use rashomon_description::provide_python_package;
 use rashomon_install::Installer;
 use rashomon_plan::Plan;
 use rashomon_sandbox::{MountNamespace, Sandbox, is_in_virtual_time};

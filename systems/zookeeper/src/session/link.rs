@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::io;
 
-use rashomon_description::stream::Stream;
+use rashomon_clients::stream::Stream;
 use rashomon_plan::{Access, Login};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::oneshot;

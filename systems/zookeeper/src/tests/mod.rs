@@ -5,7 +5,7 @@ mod cluster;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_description::lock::{LockError, LockService, Rejection};
+use rashomon_clients::lock::{LockError, LockService, Rejection};
 use rashomon_description::testing::{
     DONE, assert_fail, assert_info, assert_response_is_limited, call_once, call_within, has_unread, list, read, value,
     write,

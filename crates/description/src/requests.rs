@@ -1,19 +1,44 @@
-//! Builds every request of a description for a few calls, so that mistakes are reported before a run.
+//! The HTTP requests of a description. Each is built for a few calls, so that mistakes are reported before a run.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 use minijinja::{Value, context};
+use rashomon_clients::http::api::{HttpApi, Request};
+use rashomon_clients::http::{Origin, command, of_node, prepare};
 use rashomon_history::Call;
 use rashomon_plan::PreparedRequest;
 use serde_json::json;
 
-use super::request::{Origin, command, prepare};
-use super::values::{example_nodes, of_node};
 use crate::Description;
-use crate::description::http::{HttpApi, Request};
+use crate::description::CustomFault;
+use crate::template::NodeValues;
 
 /// The requests that must contain the value of the call.
 const WITH_VALUE: [&str; 8] = ["write", "cas", "append", "add", "increment", "enqueue", "txn", "transfer"];
+
+/// The `request` of a fault for the node with this index. It has the headers of `[http]`, which may be needed to log in.
+pub(crate) fn fault_request(
+    description: &Description,
+    fault: &CustomFault,
+    nodes: &[SocketAddr],
+    index: usize,
+    settings: &BTreeMap<String, String>,
+) -> Result<Option<PreparedRequest>, String> {
+    let Some(line) = &fault.request else { return Ok(None) };
+    let request = Request { request: line.clone(), body: fault.body.clone(), ..Request::default() };
+    let api = description.http.clone().unwrap_or_default();
+    let values = of_node(nodes, index, settings);
+    let origin = Origin { scheme: description.scheme(), address: nodes[index] };
+    let prepared = prepare(&api, &request, &command(), origin, &values);
+    prepared.map(Some).map_err(|problem| format!("in the request of the fault {}: {problem}", fault.name))
+}
+
+/// Nodes that look like those of a run, to try templates.
+pub(crate) fn example_nodes(description: &Description) -> Vec<SocketAddr> {
+    let nodes = NodeValues::examples(description.nodes);
+    nodes.iter().enumerate().map(|(index, node)| (node.ip, description.port_of(index, nodes.len())).into()).collect()
+}
 
 /// Returns what is wrong with the first wrong request.
 pub(crate) fn try_requests(
