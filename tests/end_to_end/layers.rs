@@ -91,6 +91,7 @@ fn the_sandbox_does_not_depend_on_the_harness() {
             "crates/disk",
             "crates/supervisor",
             "crates/testing",
+            "crates/tracee",
         ]
         .iter()
         .any(|basic| folder == Path::new(basic))

@@ -11,10 +11,10 @@ use std::time::Duration;
 use rashomon_core::{HoldOptions, Preemption, Rng};
 use rashomon_disk::model::{Loss, Rules};
 use rashomon_disk::{Disk, Failures, OutsideWrites};
+use rashomon_tracee::{CrashPlace, Origin};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::origin::Origin;
 use crate::subnet::Subnet;
 use crate::{NodeMounts, Pressure, Reading, RunHash, RunPaths, WallClock, sys};
 
@@ -161,7 +161,7 @@ pub struct Exit {
     /// The time since it was created or last loaded a program.
     pub age: Duration,
     /// Where it has failed.
-    pub crash_place: crate::CrashPlace,
+    pub crash_place: CrashPlace,
 }
 
 /// The requests that a process and its descendants have sent.

@@ -19,6 +19,7 @@
 //! `engine/calls/table.rs` lists every system call. Threads only switch at system calls, in spin loops, and
 //! where they are [held](Control::hold). Computing takes no time.
 
+mod arch;
 mod budget;
 mod control;
 mod engine;
@@ -26,8 +27,6 @@ mod isolation;
 mod machine;
 mod node_files;
 mod options;
-mod origin;
-mod rejections;
 mod report;
 mod site;
 pub mod subnet;
@@ -40,13 +39,11 @@ pub use control::{
     Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, MessageCounts, OperationFilter,
     ReachedOperation, Responses, Traffic,
 };
-pub use engine::{CrashPlace, CrashSite, FatalTrap, supervise};
+pub use engine::supervise;
 pub use isolation::{Core, PrivateFiles};
 pub use machine::{Machine, check_address_layout};
 pub use node_files::{Layer, NodeFiles, NodeMounts, RunPaths};
 pub use options::Options;
-pub use origin::Origin;
-pub use rejections::Rejections;
 pub use report::{BlockedThread, Ending, HeldThread, HoldCause, Report, SiteCounts, SupervisorError, WaitReason};
 pub use site::CodeSite;
 pub use trace::{RunHash, Trace};

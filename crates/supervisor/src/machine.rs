@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use nix::libc::{RLIM_INFINITY, rlim_t};
 use nix::sys::personality::{self, Persona};
 use nix::sys::resource::{Resource, getrlimit};
+use rashomon_tracee::procfs;
 
 use crate::SupervisorError;
-use crate::engine::procfs;
 
 /// Checks that programs can get the same memory addresses in each run.
 ///

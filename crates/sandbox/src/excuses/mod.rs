@@ -12,9 +12,10 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::Pid;
 use rashomon_core::{NodeEventKind, NodeId, RejectedCall};
-use rashomon_supervisor::{Exit, Rejections};
+use rashomon_supervisor::Exit;
 
 pub use cause::Cause;
+use rashomon_tracee::Rejections;
 use timeline::Timeline;
 pub(crate) use timeline::{Excuse, ExitFacts, Replacement};
 

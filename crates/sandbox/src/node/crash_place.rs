@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
 use rashomon_crash::{Crash, NativeFrame};
-use rashomon_supervisor::CrashPlace;
+use rashomon_tracee::CrashPlace;
 
 /// Larger constants are tables or embedded files, and the messages come before them.
 const MAX_CONSTANT_BYTES: u64 = 32 << 20;

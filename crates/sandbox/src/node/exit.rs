@@ -24,7 +24,8 @@ use rashomon_crash::{
     Crash, Defect, last_exception_of_forking_server, mentions_closed_connection, mentions_io_error,
     mentions_unreachable_peer, quotes_io_error,
 };
-use rashomon_supervisor::{CrashPlace, Exit};
+use rashomon_supervisor::Exit;
+use rashomon_tracee::CrashPlace;
 
 use super::background::BackgroundProcess;
 use super::crash_place::with_place;

@@ -8,7 +8,8 @@ use std::time::Instant;
 
 use nix::libc::SIGKILL;
 use nix::unistd::Pid;
-use rashomon_supervisor::{CrashSite, Exit, FatalTrap, Origin};
+use rashomon_supervisor::Exit;
+use rashomon_tracee::{CrashSite, FatalTrap, Origin};
 
 #[derive(Default)]
 pub(super) struct ProcessTable {

@@ -7,10 +7,10 @@ use std::path::Path;
 use nix::libc;
 use nix::unistd::Pid;
 use rashomon_core::NodeId;
+use rashomon_tracee::procfs;
 use rustix::fs::{AtFlags, CWD, StatxFlags};
 
 use super::Resource;
-use crate::engine::procfs;
 use crate::isolation::path_of;
 
 const LOG_FILE: &str = "node.log";

@@ -3,9 +3,10 @@
 use nix::libc;
 use nix::unistd::Pid;
 use rashomon_core::Time;
+use rashomon_tracee::{Tracee, procfs};
 
-use super::{Supervisor, procfs};
-use crate::sys::{self, Tracee};
+use super::Supervisor;
+use crate::sys;
 use crate::{Ending, Report};
 
 impl Supervisor {

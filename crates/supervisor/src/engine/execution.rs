@@ -3,18 +3,16 @@
 use nix::Result;
 use nix::errno::Errno;
 use rashomon_command::FileAccess;
+use rashomon_tracee::{Registers, Tracee};
 
 use super::Supervisor;
 use super::calls::{Action, Call, OnSignal, checked, is_recorded, nr, raw_error};
 use super::stops::{Stop, Watch};
-use crate::sys::{Registers, Tracee};
 
 /// With it, the kernel repeats a call after a signal whose handler has `SA_RESTART`, and otherwise returns EINTR.
 const ERESTARTSYS: i64 = 512;
 /// With it, the kernel repeats a call after any signal.
 const ERESTARTNOINTR: i64 = 513;
-/// The length of the instruction `syscall`.
-pub(super) const CALL_BYTES: u64 = 2;
 const ALL_SIGNALS: u64 = u64::MAX;
 
 /// The state of a thread after its handler has run.
@@ -92,8 +90,8 @@ impl Supervisor {
             self.execute(call, nr::getpid, &[])?;
         }
         let mut registers = call.registers;
-        registers.rax = result.cast_unsigned();
-        registers.orig_rax = if may_restart { call.number } else { Registers::NO_CALL };
+        registers.set_call_result(result);
+        registers.set_call_number(if may_restart { call.number } else { Registers::NO_CALL });
         Tracee(call.thread).set_registers(registers)
     }
 
@@ -107,9 +105,7 @@ impl Supervisor {
         registers.set_arguments(arguments);
         if call.is_executed {
             // The thread has left its call. It must run the instruction again, and no signal handler before that.
-            registers.rip -= CALL_BYTES;
-            registers.rax = number;
-            registers.orig_rax = Registers::NO_CALL;
+            registers.rewind_to_call(number);
             let signal_mask = tracee.signal_mask()?;
             tracee.set_signal_mask(ALL_SIGNALS)?;
             tracee.set_registers(registers)?;
@@ -120,11 +116,11 @@ impl Supervisor {
         } else {
             // The thread has just entered its own call, which this one replaces.
             call.is_executed = true;
-            registers.orig_rax = number;
+            registers.set_call_number(number);
             tracee.set_registers(registers)?;
             self.run_to_call_boundary(tracee, watch)?;
         }
-        Ok(tracee.registers()?.rax.cast_signed())
+        Ok(tracee.registers()?.call_result())
     }
 
     /// Like [`Self::execute`], but a negative result is an error.

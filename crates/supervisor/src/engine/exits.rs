@@ -7,9 +7,10 @@ use nix::libc;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rashomon_core::Time;
+use rashomon_tracee::Tracee;
 
 use super::{Supervisor, Thread};
-use crate::sys::{self, Tracee};
+use crate::sys;
 use crate::{Ending, Exit, HostId};
 
 impl Supervisor {

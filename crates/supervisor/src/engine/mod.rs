@@ -19,7 +19,6 @@ mod interfaces;
 mod memory;
 mod network;
 mod new_program;
-pub(crate) mod procfs;
 mod random;
 mod recorder;
 mod scheduler;
@@ -31,8 +30,6 @@ mod thread_stacks;
 mod threads;
 mod watchdog;
 
-pub use code::{CrashPlace, CrashSite, FatalTrap};
-
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::process::Command;
@@ -43,9 +40,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rashomon_command::OpenedFiles;
 use rashomon_core::Time;
+use rashomon_tracee::Rejections;
 
-use crate::sys::{self, CpuidResult};
-use crate::{Ending, Exit, HeldThread, Options, Rejections, Report, SupervisorError, Trace};
+use crate::arch::{Emulator, OwnTraps};
+use crate::{Ending, Exit, HeldThread, Options, Report, SupervisorError, Trace, sys};
 use budget::Spending;
 #[cfg(test)]
 pub(crate) use calls::EMULATED;
@@ -66,7 +64,7 @@ use watchdog::Watchdog;
 /// A run in progress. All threads but the one that runs are stopped by ptrace.
 struct Supervisor {
     options: Options,
-    traps: sys::OwnTraps,
+    traps: OwnTraps,
     watchdog: Watchdog,
     clock: Clock,
     random: Random,
@@ -98,8 +96,7 @@ struct Supervisor {
     exits: BTreeMap<Pid, VecDeque<Exit>>,
     /// Changes of other threads that the kernel reported during a wait, in an order that the seed does not determine.
     unhandled: BTreeMap<Pid, i32>,
-    /// The results of `cpuid` by its two inputs.
-    cpuid_cache: BTreeMap<(u32, u32), CpuidResult>,
+    emulator: Emulator,
     /// See [`Report::has_cpuid_faults`].
     has_cpuid_faults: bool,
     traps_by_file: TrapsByFile,
@@ -148,7 +145,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
     // Otherwise another process would remove orphans, at times that the seed does not determine.
     nix::sys::prctl::set_child_subreaper(true).map_err(SupervisorError::context("adopt orphans"))?;
     let watchdog = Watchdog::start().map_err(SupervisorError::context("start a timer"))?;
-    let traps = sys::OwnTraps::new().map_err(SupervisorError::context("handle SIGSEGV"))?;
+    let traps = OwnTraps::new().map_err(SupervisorError::context("handle SIGSEGV"))?;
     let clock = Clock::new().map_err(SupervisorError::context("create shared memory"))?;
     let host = Host::create().map_err(SupervisorError::context("create a network namespace"))?;
     let network = Network::new(options).map_err(SupervisorError::context("create an epoll"))?;
@@ -185,7 +182,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         metadata: VirtualMetadata::new(),
         exits: BTreeMap::new(),
         unhandled: BTreeMap::new(),
-        cpuid_cache: BTreeMap::new(),
+        emulator: Emulator::default(),
         has_cpuid_faults: true,
         traps_by_file: TrapsByFile::new(),
         programs: Programs::default(),

@@ -9,14 +9,14 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
 use rashomon_command::FileAccess;
+use rashomon_tracee::{Registers, Tracee, procfs};
 
 use super::calls::{Call, TimerId, nr};
 use super::clock::CLOCK_ADDRESS;
-use super::execution::CALL_BYTES;
 use super::stops::Watch;
-use super::{Process, Supervisor, Thread, procfs};
-use crate::sys::{self, Plain, Tracee};
-use crate::{Ending, HostId};
+use super::{Process, Supervisor, Thread};
+use crate::sys::Plain;
+use crate::{Ending, HostId, arch};
 
 const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
     | libc::PTRACE_O_TRACESYSGOOD
@@ -25,10 +25,6 @@ const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
     | libc::PTRACE_O_TRACEFORK
     | libc::PTRACE_O_TRACEVFORK
     | libc::PTRACE_O_EXITKILL;
-/// The code segment of 64-bit programs.
-const USER_CS: u64 = 0x33;
-/// The offset of the instruction `syscall` in `vdso.s`.
-const CALL_OFFSET: u64 = 64;
 /// The number of random bytes that the kernel gives a new program. See getauxval(3).
 const AT_RANDOM_BYTES: usize = 16;
 
@@ -69,10 +65,9 @@ impl Supervisor {
     }
 
     /// For a thread that is not in a system call. This pretends that it has just left one, so that it can [execute](Self::execute) more.
-    pub(super) fn call_in_vdso(&self, thread: Pid, process: Pid, host: HostId, registers: sys::Registers) -> Call {
+    pub(super) fn call_in_vdso(&self, thread: Pid, process: Pid, host: HostId, registers: Registers) -> Call {
         let mut call = Call::new(thread, process, host, registers, self.clock.now());
-        call.registers.rip = self.processes[&process].vdso + CALL_OFFSET + CALL_BYTES;
-        call.registers.rcx = call.registers.rip;
+        call.registers.move_behind_call(self.processes[&process].vdso + arch::VDSO_CALL_OFFSET);
         call.is_executed = true;
         call
     }
@@ -93,8 +88,8 @@ impl Supervisor {
 
     /// Gives the program the virtual clock, random bytes from the seed, and the trap for `cpuid`. Returns a call with
     /// which more system calls can be [executed](Self::execute). The caller must then restore the registers.
-    fn make_deterministic(&mut self, id: Pid, host: HostId, registers: sys::Registers) -> Result<Call> {
-        if registers.cs != USER_CS {
+    fn make_deterministic(&mut self, id: Pid, host: HostId, registers: Registers) -> Result<Call> {
+        if !registers.is_64_bit_program() {
             return Err(Errno::ENOEXEC);
         }
         let random = self.random.bytes(host, AT_RANDOM_BYTES);
@@ -104,7 +99,7 @@ impl Supervisor {
         let mut call = self.call_in_vdso(id, id, host, registers);
         self.execute_checked(&mut call, nr::shmat, &[self.clock.memory_id as u64, CLOCK_ADDRESS])?;
         // Not every processor can trap `cpuid`.
-        let result = self.execute(&mut call, nr::arch_prctl, &[sys::ARCH_SET_CPUID, false.into()]);
+        let result = self.execute(&mut call, nr::arch_prctl, &[arch::ARCH_SET_CPUID, false.into()]);
         self.has_cpuid_faults &= result == Ok(0);
         self.set_traps(id, 0..u64::MAX);
         Ok(call)
@@ -119,7 +114,7 @@ fn replace_start_values(id: Pid, random: &[u8]) -> io::Result<u64> {
     // This file can also change read-only pages. They are private to the process once they are written.
     let memory = File::options().write(true).open(format!("/proc/{id}/mem"))?;
     memory.write_all_at(random, random_address)?;
-    memory.write_all_at(sys::vdso(), vdso_address)?;
+    memory.write_all_at(arch::vdso(), vdso_address)?;
     Ok(vdso_address)
 }
 

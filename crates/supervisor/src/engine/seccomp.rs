@@ -16,9 +16,7 @@ use super::clock::SCRATCH;
 use super::code::{CODE_PROTECTION, LIBRARY_FLAGS};
 use super::memory::Ptr;
 use super::spin::POLLS;
-
-/// From `linux/audit.h`.
-const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
+use crate::arch::AUDIT_ARCH;
 
 const PASS: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_ALLOW);
 const STOP: sock_filter = statement(BPF_RET, libc::SECCOMP_RET_TRACE);
@@ -78,7 +76,7 @@ impl Supervisor {
 fn filter(uses_traps: bool, pass: sock_filter) -> Vec<sock_filter> {
     // The calls of 32-bit programs have other numbers.
     let mut filter = vec![load(offset_of!(seccomp_data, arch))];
-    filter.extend(unless(BPF_JEQ, AUDIT_ARCH_X86_64, &[STOP]));
+    filter.extend(unless(BPF_JEQ, AUDIT_ARCH, &[STOP]));
 
     let load_number = load(offset_of!(seccomp_data, nr));
     filter.push(load_number);

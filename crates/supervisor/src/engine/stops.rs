@@ -7,6 +7,7 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
 use rashomon_core::Time;
+use rashomon_tracee::Tracee;
 
 use super::calls::{Call, is_recorded, may_map_ring, nr};
 use super::clock::after;
@@ -17,7 +18,7 @@ use super::seccomp::PASSED_MESSAGE;
 use super::spin::{Computation, SpinState};
 use super::{Supervisor, Thread};
 use crate::Ending;
-use crate::sys::{self, Tracee};
+use crate::sys;
 
 /// The signal of [`Stop::CallBoundary`], with `PTRACE_O_TRACESYSGOOD`.
 const CALL_BOUNDARY_SIGNAL: i32 = libc::SIGTRAP | 0x80;

@@ -10,11 +10,11 @@ use nix::libc;
 use nix::unistd::Pid;
 use rashomon_binary::{is_language_runtime, is_python};
 use rashomon_core::Time;
+use rashomon_tracee::{CallStack, StackReader};
 
 use super::Supervisor;
 use super::calls::{Call, nr};
 use super::clock::after;
-use super::code::{CallStack, StackReader};
 use super::memory::Ptr;
 use crate::{BlockedThread, HostId, WaitReason};
 

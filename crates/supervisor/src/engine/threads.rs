@@ -9,16 +9,16 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::unistd::Pid;
 use rashomon_core::Time;
+use rashomon_tracee::{CrashSite, FatalTrap, Origin, Tracee};
 
 use super::Supervisor;
 use super::budget::MemoryEstimate;
 use super::calls::{Call, CoreSet, Wait, errno_of};
-use super::code::{CrashSite, FatalTrap, LoadedCode, ProcessTraps};
+use super::code::{LoadedCode, ProcessTraps};
 use super::scheduler::CALLS_PER_TURN;
 use super::spin::SpinState;
 use super::stops::Watch;
-use crate::sys::Tracee;
-use crate::{HostId, Origin, RunHash};
+use crate::{HostId, RunHash};
 
 /// A process has the id of its first thread.
 pub(super) struct Process {

@@ -10,9 +10,10 @@ use nix::sys::signal::{SigEvent, SigevNotify, Signal};
 use nix::sys::timer::{Expiration, Timer, TimerSetTimeFlags};
 use nix::time::ClockId;
 use nix::unistd::{Pid, gettid};
+use rashomon_tracee::Registers;
+use rashomon_tracee::procfs::{self, Activity, ThreadState};
 
 use super::clock::{START, TICK};
-use super::procfs::{self, Activity, ThreadState};
 use super::{Supervisor, call_name};
 use crate::{Ending, sys};
 
@@ -106,7 +107,7 @@ impl Supervisor {
         if state == ThreadState::Zombie {
             return Some(Ending::KilledFromOutside { thread });
         }
-        let number = procfs::current_call(id).unwrap_or(sys::Registers::NO_CALL);
+        let number = procfs::current_call(id).unwrap_or(Registers::NO_CALL);
         Some(Ending::BlockedInKernel { thread, call: call_name(number) })
     }
 

@@ -1,20 +1,16 @@
-//! All `unsafe` code of the crate: the system calls that have no safe wrapper, or none that accepts real-time signals,
+//! The `unsafe` code for all processors: the system calls that have no safe wrapper, or none that accepts real-time signals,
 //! and the conversion between structs of the kernel and bytes.
 
 #![expect(unsafe_code, reason = "see above")]
 
 mod calls;
+mod children;
 mod io_uring;
 mod plain;
-mod ptrace;
 mod signals;
-mod traps;
-mod x86;
 
 pub(crate) use calls::{InterfaceRequest, call_supervisor, interface_request, make_mounts_read_only, shared_words};
+pub(crate) use children::{trace_from_start, wait};
 pub(crate) use io_uring::{Cqe, Sqe};
 pub(crate) use plain::{IoEvent, MessageHeader, Plain, Unpadded};
-pub(crate) use ptrace::{Registers, Tracee, trace_from_start, wait};
 pub(crate) use signals::{interrupt_with, queue_signal, queue_timer_signal};
-pub(crate) use traps::{ARCH_SET_CPUID, OwnTraps};
-pub(crate) use x86::{CpuidResult, cpuid, vdso};

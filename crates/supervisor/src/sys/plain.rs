@@ -74,7 +74,7 @@ macro_rules! implement {
 
 // SAFETY: they consist of integers and raw pointers. The fields of the second group leave no gaps on x86-64.
 implement! {
-    padded: libc::msghdr, libc::sigevent, libc::siginfo_t;
+    padded: libc::msghdr, libc::sigevent;
     unpadded:
         u8, u16, u32, u64, usize, i32, i64, IoEvent, libc::in6_addr, libc::iocb, libc::iovec, libc::linger,
         libc::mount_attr, libc::pollfd, libc::rusage, libc::sembuf, libc::sock_filter, libc::sockaddr_in,

@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 use nix::libc;
 use nix::unistd::Pid;
 use rashomon_core::{NodeId, Time};
+use rashomon_tracee::{CallStack, StackReader};
 
 use super::Supervisor;
 use super::calls::nr;
 use super::clock::after;
-use super::code::{CallStack, StackReader};
 use crate::{Ending, HostId, NodeMeter, Options, Overrun, Pressure, Reading, Resource, memory_of};
 pub(super) use busy_loops::BusyLoop;
 

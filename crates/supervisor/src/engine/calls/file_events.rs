@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use nix::errno::Errno;
 use nix::libc::{self, AT_FDCWD};
 use rashomon_events::{self as events, Content, FileCall, FileChange};
+use rashomon_tracee::procfs;
 use rustix::fs::OFlags;
 
 use super::descriptors::{NO_FLAGS, path_of};
@@ -13,7 +14,6 @@ use super::storage::is_synchronous;
 use super::transfer::{CURRENT_OFFSET, Layout, Transfer};
 use super::{Action, Call, File, Handled, Ptr, Supervisor, nr, raw_error};
 use crate::engine::memory::MAX_BYTES;
-use crate::engine::procfs;
 
 /// These have no data that outlives a process.
 const VOLATILE_PATHS: [&str; 3] = ["/dev/", "/proc/", "/memfd:"];

@@ -6,9 +6,9 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::{Pid, getpgid};
+use rashomon_tracee::procfs;
 
 use super::{Action, Call, DONE, Handled, Supervisor};
-use crate::engine::procfs;
 
 /// It only checks whether the receiver exists.
 const NULL_SIGNAL: i32 = 0;

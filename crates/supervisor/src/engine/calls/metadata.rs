@@ -187,7 +187,7 @@ impl VirtualMetadata {
     }
 }
 
-/// A real time shortly after now. The exact clock needs `rdtsc`, which [traps](crate::sys::OwnTraps).
+/// A real time shortly after now. The exact clock needs `rdtsc`, which [traps](crate::arch::OwnTraps).
 fn real_time_upper_bound() -> Timestamp {
     let seconds = ClockId::CLOCK_REALTIME_COARSE.now().map_or(0, |now| now.tv_sec());
     // One second rounds up, and the coarse clock may still be in the previous one.

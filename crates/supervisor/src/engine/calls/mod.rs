@@ -59,11 +59,11 @@ use nix::errno::Errno;
 use nix::poll::PollFlags;
 use nix::unistd::Pid;
 use rashomon_core::Time;
+use rashomon_tracee::Registers;
 
 use super::Supervisor;
 use super::memory::{Memory, Ptr};
 use super::recorder::EventId;
-use crate::sys::Registers;
 use crate::{Ending, HostId};
 pub(super) use async_io::Completions;
 pub(super) use cores::CoreSet;
@@ -80,7 +80,7 @@ use storage::PendingSync;
 #[cfg(test)]
 pub(crate) use table::EMULATED;
 pub(crate) use table::name;
-pub(super) use table::{PASSED, is_32_bit, is_recorded, nr};
+pub(super) use table::{PASSED, is_recorded, nr};
 pub(super) use time::yield_duration;
 pub(super) use timers::{Timer, TimerId};
 
@@ -158,7 +158,7 @@ impl Call {
             thread,
             process,
             host,
-            number: registers.orig_rax,
+            number: registers.call_number(),
             memory: Memory(thread),
             registers,
             started_at,

@@ -7,13 +7,13 @@ use nix::errno::Errno;
 use nix::libc::{self, timespec, timeval};
 use nix::poll::PollFlags;
 use rashomon_core::Time;
+use rashomon_tracee::procfs;
 
 use super::poll::{Interest, wait_for_files};
 use super::time::MIN_SLEEP;
 use super::time_structs::TimeStruct;
 use super::{Action, Call, Handled, Ptr, SignalSet, Supervisor};
 use crate::engine::clock::after;
-use crate::engine::procfs;
 
 /// An `fd_set` of any length: words with one bit for each descriptor.
 type SetPtr = Ptr<u64>;

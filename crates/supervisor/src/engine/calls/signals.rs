@@ -7,9 +7,9 @@ use nix::errno::Errno;
 use nix::libc::{self, siginfo_t, timespec};
 use nix::unistd::Pid;
 use rashomon_core::Time;
+use rashomon_tracee::procfs;
 
 use super::{Action, Call, Handled, OnSignal, Ptr, Supervisor, Wait};
-use crate::engine::procfs;
 
 /// `sigset_t` of the kernel, with one [`bit`] for each signal.
 pub(super) type SignalSet = u64;

@@ -5,12 +5,12 @@ use std::os::fd::{AsFd, RawFd};
 
 use nix::Result;
 use nix::libc;
+use rashomon_tracee::procfs;
 
 use super::socket_options::copy_timeouts;
 use super::{Call, File, Ptr, Supervisor, nr};
 use crate::engine::clock::SCRATCH;
 use crate::engine::network::{SocketId, State};
-use crate::engine::procfs;
 use crate::sys::Unpadded;
 
 /// The arguments with which a socket was added to an epoll.

@@ -52,7 +52,7 @@ macro_rules! table {
 
         impl Supervisor {
             pub(in crate::engine) fn handle(&mut self, call: &mut Call) -> Handled {
-                if is_32_bit(call) {
+                if call.registers.is_32_bit_call() {
                     return self.unsupported(call, "a system call of 32-bit programs");
                 }
                 match call.number {
@@ -227,9 +227,4 @@ pub(in crate::engine) fn is_recorded(number: u64) -> bool {
             | nr::readlinkat
             | nr::chdir
     )
-}
-
-/// The instruction `syscall` leaves its return address in rcx; `int 0x80` does not.
-pub(in crate::engine) fn is_32_bit(call: &Call) -> bool {
-    call.registers.rcx != call.registers.rip
 }

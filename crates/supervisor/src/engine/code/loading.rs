@@ -4,7 +4,7 @@ use nix::Result;
 use nix::libc;
 
 use crate::engine::Supervisor;
-use crate::engine::calls::{Call, is_32_bit, nr};
+use crate::engine::calls::{Call, nr};
 
 /// The protection of code.
 pub(in crate::engine) const CODE_PROTECTION: i32 = libc::PROT_READ | libc::PROT_EXEC;
@@ -16,7 +16,7 @@ const HUGE_PAGE_BYTES: u64 = 2 << 20;
 pub(in crate::engine) fn maps_code(call: &Call) -> bool {
     let [_, _, protection, flags, ..] = call.registers.arguments();
     let is_code = protection as i32 == CODE_PROTECTION || flags as i32 == LIBRARY_FLAGS;
-    call.number == nr::mmap && is_code && !is_32_bit(call)
+    call.number == nr::mmap && is_code && !call.registers.is_32_bit_call()
 }
 
 impl Supervisor {

@@ -1,5 +1,5 @@
 //! Probes are the [traps](super::traps) for coverage and for holds. There may be millions, so no process has a list of them:
-//! `int3` at a site of a [`CodeMap`](rashomon_binary::CodeMap) is always a probe.
+//! a breakpoint at a site of a [`CodeMap`](rashomon_binary::CodeMap) is always a probe.
 //!
 //! Nothing removes a probe until it is hit. Unless a hold waits there, the thread then goes on as if it had never existed.
 //! So a run is the same whichever other probes it has.
@@ -11,10 +11,11 @@ use std::rc::Rc;
 use nix::Result;
 use nix::unistd::Pid;
 use rashomon_binary::Site;
+use rashomon_tracee::CodeMapping;
 
-use super::mappings::CodeMapping;
 use super::programs::{FileSite, LoadedCode};
-use super::traps::{INT3, byte_at, open_memory, write_byte};
+use super::traps::{byte_at, open_memory, write_byte};
+use crate::arch::BREAKPOINT;
 use crate::engine::Supervisor;
 use crate::engine::memory::PAGE_BYTES;
 use crate::engine::stops::Stop;
@@ -95,7 +96,7 @@ impl Supervisor {
         if self.site_in(parent, address) == Some(site)
             && !is_used(parent)
             && let Ok(memory) = open_memory(parent)
-            && byte_at(&memory, address) == Some(INT3)
+            && byte_at(&memory, address) == Some(BREAKPOINT)
         {
             let _ = write_byte(&memory, address, site.1.first_byte);
         }
@@ -115,7 +116,7 @@ fn write_probes(memory: &File, mapping: &CodeMapping, sites: &[Site]) {
         for site in sites {
             let byte = &mut page[(site.offset % PAGE_BYTES) as usize];
             if *byte == site.first_byte {
-                *byte = INT3;
+                *byte = BREAKPOINT;
             }
         }
         if page != original {

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use nix::unistd::Pid;
 use rashomon_binary::{BuildId, CodeMap, Coverage, FileCoverage, IndexSet, Site};
 use rashomon_binary::{is_infrastructure_file, is_language_runtime, is_python};
+use rashomon_tracee::CodeMapping;
 
-use super::mappings::CodeMapping;
 use super::traps::FileVersion;
 use crate::HostId;
 use crate::engine::Supervisor;

@@ -1,28 +1,17 @@
 //! Executes single instructions of a thread, in a way that its program can't notice.
 
-use iced_x86::{Decoder, DecoderOptions, FlowControl, Instruction, Mnemonic, Register};
 use nix::Result;
 use nix::libc;
 use nix::unistd::Pid;
-use rashomon_binary::BITNESS;
+use rashomon_tracee::Tracee;
 
+use crate::arch::{MAX_INSTRUCTION_BYTES, NextInstruction};
 use crate::engine::Supervisor;
 use crate::engine::memory::{Memory, PAGE_BYTES, Ptr};
 use crate::engine::stops::{Stop, Watch};
-use crate::sys::{Registers, Tracee};
 
-const MAX_INSTRUCTION_BYTES: u64 = 15;
 /// In a set of signals.
 const SIGTRAP_BIT: u64 = 1 << (libc::SIGTRAP - 1);
-/// The bits TF and RF of the flags. They depend on how the thread was stopped.
-const DEBUG_FLAGS: u64 = (1 << 8) | (1 << 16);
-
-/// What a stopped thread executes next.
-pub(in crate::engine) struct NextInstruction {
-    pub(in crate::engine) instruction: Instruction,
-    /// Only what the program has computed.
-    pub(in crate::engine) registers: Registers,
-}
 
 impl Supervisor {
     /// Like [`Self::step_while`], for at most this many instructions.
@@ -43,11 +32,11 @@ impl Supervisor {
         let signal_mask = tracee.signal_mask()?;
         tracee.set_signal_mask(signal_mask & !SIGTRAP_BIT)?;
         let other_stop = loop {
-            let next = NextInstruction::read(id)?;
+            let next = next_instruction(id)?;
             // A probe for coverage must not end the steps: other runs of this seed don't have it.
-            if next.instruction.mnemonic() == Mnemonic::Int3
-                && let Some(site) = self.reach_site(id, next.registers.rip)
-                && self.remove_unused_probe(id, next.registers.rip, site)?
+            if next.is_breakpoint()
+                && let Some(site) = self.reach_site(id, next.address())
+                && self.remove_unused_probe(id, next.address(), site)?
             {
                 continue;
             }
@@ -66,38 +55,12 @@ impl Supervisor {
     }
 }
 
-impl NextInstruction {
-    fn read(id: Pid) -> Result<Self> {
-        let mut registers = Tracee(id).registers()?;
-        registers.eflags &= !DEBUG_FLAGS;
-        registers.orig_rax = Registers::NO_CALL;
-        let read = |len: u64| Memory(id).read_bytes(Ptr::new(registers.rip), len as usize);
-        // The next page may not be readable.
-        let rest_of_page = PAGE_BYTES - registers.rip % PAGE_BYTES;
-        let code = read(MAX_INSTRUCTION_BYTES).or_else(|_| read(rest_of_page)).unwrap_or_default();
-        let instruction = Decoder::with_ip(BITNESS, &code, registers.rip, DecoderOptions::NONE).decode();
-        Ok(Self { instruction, registers })
-    }
-
-    fn can_be_stepped(&self) -> bool {
-        match self.instruction.mnemonic() {
-            Mnemonic::Syscall | Mnemonic::Sysenter => false,
-            // The program would see or keep the flag for single steps.
-            Mnemonic::Pushf | Mnemonic::Pushfq | Mnemonic::Popf | Mnemonic::Popfq | Mnemonic::Iretq => false,
-            _ => !matches!(self.instruction.flow_control(), FlowControl::Interrupt | FlowControl::Exception),
-        }
-    }
-}
-
-/// The value of a general register, or the base of a segment; `None` for all other registers.
-pub(in crate::engine) fn register_value(registers: &Registers, register: Register) -> Option<u64> {
-    let full = || registers.general()[register.full_register().number()];
-    match register {
-        Register::FS => Some(registers.fs_base),
-        Register::GS => Some(registers.gs_base),
-        Register::CS | Register::DS | Register::ES | Register::SS => Some(0),
-        Register::AH | Register::BH | Register::CH | Register::DH => Some((full() >> u8::BITS) & u64::from(u8::MAX)),
-        _ if register.is_gpr() => Some(full() & (u64::MAX >> (u64::BITS - u8::BITS * register.size() as u32))),
-        _ => None,
-    }
+fn next_instruction(id: Pid) -> Result<NextInstruction> {
+    let registers = Tracee(id).registers()?.without_stop_state();
+    let address = registers.instruction_pointer();
+    let read = |len: u64| Memory(id).read_bytes(Ptr::new(address), len as usize);
+    // The next page may not be readable.
+    let rest_of_page = PAGE_BYTES - address % PAGE_BYTES;
+    let code = read(MAX_INSTRUCTION_BYTES).or_else(|_| read(rest_of_page)).unwrap_or_default();
+    Ok(NextInstruction::decode(&code, registers))
 }

@@ -1,4 +1,4 @@
-//! Traps are breakpoints: `int3` replaces the first byte of an instruction, in the memory of one process.
+//! Traps are breakpoints: [`BREAKPOINT`] replaces the first byte of an instruction, in the memory of one process.
 //!
 //! They are set whenever a process loads code from a file, and a fork inherits them. Setting or hitting one is not a step
 //! of the trace, takes no time, and uses no random number. Only its [purpose](TrapPurpose) may change the run.
@@ -14,14 +14,13 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
 use rashomon_binary::find_cpuid;
+use rashomon_tracee::{CodeMapping, Tracee};
 
 use super::FileSite;
-use super::mappings::CodeMapping;
+use crate::CodeSite;
+use crate::arch::{BREAKPOINT, breakpoint_address};
 use crate::engine::Supervisor;
 use crate::engine::stops::Stop;
-use crate::sys::Tracee;
-
-pub(super) const INT3: u8 = 0xcc;
 
 #[derive(Clone, Copy)]
 pub(in crate::engine) enum TrapPurpose {
@@ -88,7 +87,8 @@ impl Supervisor {
         traps.retain(|address, _| !addresses.contains(address));
         let Ok(memory) = open_memory(id) else { return };
         for (address, trap) in wanted {
-            if byte_at(&memory, address) == Some(trap.replaced_byte) && write_byte(&memory, address, INT3).is_ok() {
+            if byte_at(&memory, address) == Some(trap.replaced_byte) && write_byte(&memory, address, BREAKPOINT).is_ok()
+            {
                 traps.insert(address, trap);
             }
         }
@@ -112,7 +112,7 @@ impl Supervisor {
     fn choose_sites(&self, file: &File, mapping: &CodeMapping) -> Vec<(u64, TrapPurpose)> {
         let mut sites = Vec::new();
         for site in &self.options.spin_loops {
-            if mapping.site(file, site.offset).as_ref() == Some(site) {
+            if CodeSite::in_file(mapping, file, site.offset).as_ref() == Some(site) {
                 sites.push((site.offset, TrapPurpose::SpinLoop));
             }
         }
@@ -123,14 +123,14 @@ impl Supervisor {
     }
 
     /// If the thread has hit a trap, this moves it back to the start of the instruction. Programs may have their own
-    /// `int3`, or send SIGTRAP.
+    /// breakpoints, or send SIGTRAP.
     pub(in crate::engine) fn hit_trap(&mut self, id: Pid, stop: Stop) -> Result<Option<TrapPurpose>> {
         if stop != Stop::Signal(libc::SIGTRAP) || Tracee(id).signal_code()? != libc::SI_KERNEL {
             return Ok(None);
         }
         let mut registers = Tracee(id).registers()?;
-        registers.rip = registers.rip.wrapping_sub(size_of_val(&INT3) as u64);
-        let address = registers.rip;
+        let address = breakpoint_address(&registers);
+        registers.set_instruction_pointer(address);
         let probe = self.reach_site(id, address).map(|site| TrapPurpose::Probe { address, site });
         let Some(purpose) = self.trap_at(id, address).map(|trap| trap.purpose).or(probe) else { return Ok(None) };
         Tracee(id).set_registers(registers)?;
@@ -139,7 +139,7 @@ impl Supervisor {
 
     /// Like [`Self::step`], for a thread that has hit a trap. No other thread runs while the trap is missing.
     pub(in crate::engine) fn step_over_trap(&mut self, id: Pid, instructions: usize) -> Result<Option<Stop>> {
-        let address = Tracee(id).registers()?.rip;
+        let address = Tracee(id).registers()?.instruction_pointer();
         let Some(trap) = self.trap_at(id, address) else { return Ok(None) };
         self.step_over(id, address, trap.replaced_byte, instructions)
     }
@@ -154,7 +154,7 @@ impl Supervisor {
         let memory = open_memory(id)?;
         write_byte(&memory, address, replaced_byte)?;
         let stop = self.step(id, instructions)?;
-        write_byte(&memory, address, INT3)?;
+        write_byte(&memory, address, BREAKPOINT)?;
         Ok(stop)
     }
 

@@ -4,11 +4,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use iced_x86::{InstructionInfo, InstructionInfoFactory, Mnemonic, OpAccess, RflagsBits};
 use nix::unistd::Pid;
 
-use super::accesses::{Access, memory_accesses};
-use crate::engine::code::{NextInstruction, register_value};
+use crate::arch::{Access, NextInstruction, OperandReader};
 use crate::engine::memory::{Memory, Ptr};
 
 /// The instructions that are watched. Longer laps are not recognized.
@@ -17,7 +15,7 @@ const STEPS: usize = 5000;
 /// What a thread has done in [`STEPS`] instructions.
 pub(super) struct Decisions {
     memory: Memory,
-    factory: InstructionInfoFactory,
+    operands: OperandReader,
     steps: usize,
     /// The stack pointers and the addresses of the instructions. The outermost function is first.
     positions: BTreeSet<(Reverse<u64>, u64)>,
@@ -25,7 +23,7 @@ pub(super) struct Decisions {
     /// Those whose result was used.
     comparisons: BTreeSet<Comparison>,
     last_comparison: Option<Comparison>,
-    /// Only loops that wait have the instruction `pause`.
+    /// Only loops that wait have a [spin hint](NextInstruction::is_spin_hint).
     has_paused: bool,
 }
 
@@ -41,7 +39,7 @@ impl Decisions {
     pub(super) fn new(thread: Pid) -> Self {
         Self {
             memory: Memory(thread),
-            factory: InstructionInfoFactory::new(),
+            operands: OperandReader::new(),
             steps: 0,
             positions: BTreeSet::new(),
             used_addresses: BTreeSet::new(),
@@ -52,22 +50,19 @@ impl Decisions {
     }
 
     pub(super) fn goes_on_with(&mut self, next: &NextInstruction) -> bool {
-        let NextInstruction { instruction, registers } = next;
-        // These decide without flags.
-        if instruction.is_loop() || instruction.is_loopcc() || instruction.is_jcx_short() {
+        if next.decides_without_flags() {
             return false;
         }
-        self.has_paused |= instruction.mnemonic() == Mnemonic::Pause;
-        let info = self.factory.info(instruction);
-        let Some(accesses) = memory_accesses(next, info) else { return false };
-        self.positions.insert((Reverse(registers.rsp), registers.rip));
+        self.has_paused |= next.is_spin_hint();
+        let Some(accesses) = self.operands.memory_accesses(next) else { return false };
+        self.positions.insert((Reverse(next.registers.stack_pointer()), next.address()));
         self.used_addresses.extend(accesses.iter().map(|access| access.address));
-        if instruction.rflags_read() != RflagsBits::NONE {
+        if next.reads_flags() {
             self.comparisons.extend(self.last_comparison.take());
         }
-        if instruction.rflags_modified() != RflagsBits::NONE {
-            let inputs = inputs(self.memory, next, info, &accesses);
-            self.last_comparison = Some(Comparison { address: registers.rip, inputs });
+        if next.sets_flags() {
+            let inputs = self.inputs(next, &accesses);
+            self.last_comparison = Some(Comparison { address: next.address(), inputs });
         }
         self.steps += 1;
         self.steps < STEPS
@@ -83,18 +78,13 @@ impl Decisions {
         let (_, address) = self.positions.first()?;
         (is_same_loop && is_waiting).then_some(*address)
     }
-}
 
-/// The bytes of all registers and memory that the instruction reads.
-fn inputs(memory: Memory, next: &NextInstruction, info: &InstructionInfo, accesses: &[Access]) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    for used in info.used_registers() {
-        if !matches!(used.access(), OpAccess::Write | OpAccess::CondWrite) {
-            bytes.extend(register_value(&next.registers, used.register())?.to_le_bytes());
+    /// The bytes of all registers and memory that the instruction reads.
+    fn inputs(&mut self, next: &NextInstruction, accesses: &[Access]) -> Option<Vec<u8>> {
+        let mut bytes = self.operands.register_inputs(next)?;
+        for access in accesses {
+            bytes.extend(self.memory.read_bytes(Ptr::new(access.address), access.len).ok()?);
         }
+        Some(bytes)
     }
-    for access in accesses {
-        bytes.extend(memory.read_bytes(Ptr::new(access.address), access.len).ok()?);
-    }
-    Some(bytes)
 }

@@ -7,11 +7,11 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::time::ClockId;
 use nix::unistd::Pid;
+use rashomon_tracee::Tracee;
 
 use crate::engine::Supervisor;
-use crate::engine::execution::CALL_BYTES;
 use crate::engine::stops::{NO_SIGNAL, Stop, Watch};
-use crate::sys::{self, Registers, Tracee};
+use crate::sys;
 
 // The id of a clock for processor time, as in `linux/posix-timers.h`.
 const PROCESS_SHIFT: u32 = 3;
@@ -40,9 +40,7 @@ impl Supervisor {
             // The pending signal would interrupt this call. So the thread takes it first, and then starts the call again.
             Stop::Call => {
                 let mut registers = tracee.registers()?;
-                registers.rip -= CALL_BYTES;
-                registers.rax = registers.orig_rax;
-                registers.orig_rax = Registers::NO_CALL;
+                registers.rewind_to_call(registers.call_number());
                 tracee.set_registers(registers)?;
                 None
             }

@@ -4,19 +4,17 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use iced_x86::InstructionInfoFactory;
 use nix::unistd::Pid;
+use rashomon_tracee::{Registers, Tracee};
 
-use super::accesses::memory_accesses;
-use crate::engine::code::NextInstruction;
+use crate::arch::{NextInstruction, OperandReader};
 use crate::engine::memory::{Memory, PAGE_BYTES, Ptr};
-use crate::sys::{Registers, Tracee};
 
 /// Watches the instructions of a thread until it is back in the state in which it started.
 pub(super) struct LapSearch {
     thread: Pid,
     max_steps: usize,
-    factory: InstructionInfoFactory,
+    operands: OperandReader,
     /// Before each instruction so far.
     states: Vec<Registers>,
     first_vector_registers: Option<Vec<u8>>,
@@ -40,7 +38,7 @@ impl LapSearch {
         Self {
             thread,
             max_steps,
-            factory: InstructionInfoFactory::new(),
+            operands: OperandReader::new(),
             states: Vec::new(),
             first_vector_registers: Tracee(thread).vector_registers().ok(),
             first_pages: BTreeMap::new(),
@@ -64,15 +62,17 @@ impl LapSearch {
         let mut distances = BTreeMap::new();
         for (distance, registers) in self.states.iter().enumerate() {
             // States that only differ in memory have no order, so they are left out.
-            distances.entry((registers.rip, registers)).and_modify(|first| *first = None).or_insert(Some(distance));
+            let state = (registers.instruction_pointer(), registers);
+            distances.entry(state).and_modify(|first| *first = None).or_insert(Some(distance));
         }
         let distances = Vec::from_iter(distances.into_values().flatten());
-        let address = self.states.iter().min_by_key(|state| (Reverse(state.rsp), state.rip))?.rip;
+        let positions = self.states.iter().map(|state| (Reverse(state.stack_pointer()), state.instruction_pointer()));
+        let (_, address) = positions.min()?;
         (!distances.is_empty()).then_some(IdleLap { len: self.states.len(), distances, address })
     }
 
     fn save_written_pages(&mut self, next: &NextInstruction) -> Option<()> {
-        let accesses = memory_accesses(next, self.factory.info(&next.instruction))?;
+        let accesses = self.operands.memory_accesses(next)?;
         for write in accesses.iter().filter(|access| access.may_write) {
             let last_address = write.address.checked_add(write.len as u64 - 1)?;
             for page in write.address / PAGE_BYTES..=last_address / PAGE_BYTES {

@@ -10,7 +10,6 @@
 //! - So do loops that are [`polling`] with a system call that does not stop, and idle loops with long laps.
 //! - Anything else is real work, and goes on.
 
-mod accesses;
 mod decisions;
 mod interrupt;
 mod lap;
@@ -21,15 +20,14 @@ use std::time::Duration;
 use nix::Result;
 use nix::errno::Errno;
 use nix::unistd::Pid;
+use rashomon_tracee::Tracee;
 
 use super::Supervisor;
 use super::calls::yield_duration;
 use super::clock::after;
-use super::code::site_at;
 use super::random::Purpose;
 use super::stops::Stop;
-use crate::Ending;
-use crate::sys::Tracee;
+use crate::{CodeSite, Ending};
 use decisions::Decisions;
 use lap::LapSearch;
 pub(super) use polling::POLLS;
@@ -84,7 +82,7 @@ impl Supervisor {
 
     fn examine(&mut self, id: Pid, elapsed: Duration, computation: &mut Computation) -> Result<Option<Stop>> {
         // A thread that is leaving a system call can't make single steps.
-        let can_step = Tracee(id).registers()?.orig_rax.cast_signed() < 0;
+        let can_step = !Tracee(id).registers()?.is_in_call();
         let max_steps = (elapsed.as_millis() as usize * STEPS_PER_MS).clamp(MIN_STEPS, MAX_STEPS);
         if can_step && let Some(stop) = self.stop_if_idle(id, max_steps)? {
             return Ok(Some(stop));
@@ -141,7 +139,7 @@ impl Supervisor {
 
     /// `None` if the address can't have a trap, or has one already.
     fn end_with_new_loop(&mut self, id: Pid, address: u64) -> Option<Stop> {
-        let site = site_at(id, address).filter(|site| !self.options.spin_loops.contains(site))?;
+        let site = CodeSite::at_address(id, address).filter(|site| !self.options.spin_loops.contains(site))?;
         self.end(Ending::NewSpinLoop { thread: self.describe(id), site });
         Some(Stop::Spin)
     }

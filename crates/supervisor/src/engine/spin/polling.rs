@@ -4,17 +4,15 @@
 
 use nix::Result;
 use nix::unistd::Pid;
+use rashomon_tracee::{CALL_BYTES, CALL_INSTRUCTION, Tracee};
 
 use super::Computation;
 use crate::engine::Supervisor;
 use crate::engine::calls::nr;
-use crate::engine::execution::CALL_BYTES;
 use crate::engine::memory::{Memory, Ptr};
 use crate::engine::stops::Stop;
-use crate::sys::Tracee;
 
 pub(in crate::engine) const POLLS: [u64; 2] = [nr::epoll_wait, nr::epoll_pwait];
-const SYSCALL_INSTRUCTION: [u8; 2] = [0x0f, 0x05];
 
 impl Supervisor {
     /// Ends the run if an interrupted thread is at the same poll as at an earlier examination.
@@ -30,10 +28,11 @@ impl Supervisor {
 /// `None` unless the thread is just before or after a poll.
 fn address_after_poll(id: Pid) -> Result<Option<u64>> {
     let registers = Tracee(id).registers()?;
-    if POLLS.contains(&registers.orig_rax) {
-        return Ok(Some(registers.rip));
+    let address = registers.instruction_pointer();
+    if POLLS.contains(&registers.call_number()) {
+        return Ok(Some(address));
     }
-    let code = Memory(id).read_bytes(Ptr::new(registers.rip), SYSCALL_INSTRUCTION.len()).unwrap_or_default();
-    let is_before_poll = code == SYSCALL_INSTRUCTION && POLLS.contains(&registers.rax);
-    Ok(is_before_poll.then_some(registers.rip + CALL_BYTES))
+    let code = Memory(id).read_bytes(Ptr::new(address), CALL_INSTRUCTION.len()).unwrap_or_default();
+    let is_before_poll = code == CALL_INSTRUCTION && POLLS.contains(&registers.next_call_number());
+    Ok(is_before_poll.then_some(address + CALL_BYTES))
 }

@@ -11,7 +11,7 @@ use super::queues::Queues;
 use super::ring::{Ring, RingId};
 use super::{Accepted, check_flags};
 use crate::engine::Supervisor;
-use crate::engine::calls::{Action, Call, Handled, Ptr, is_32_bit, nr, raw_error};
+use crate::engine::calls::{Action, Call, Handled, Ptr, nr, raw_error};
 
 const MAX_SQ_ENTRIES: u32 = 32_768;
 const MAX_CQ_ENTRIES: u32 = 2 * MAX_SQ_ENTRIES;
@@ -46,7 +46,7 @@ pub(in crate::engine) const RING_MAP_FLAGS: [i32; 6] = [
 
 pub(in crate::engine) fn may_map_ring(call: &Call) -> bool {
     let [_, _, _, flags, ..] = call.registers.arguments();
-    call.number == nr::mmap && RING_MAP_FLAGS.contains(&(flags as i32)) && !is_32_bit(call)
+    call.number == nr::mmap && RING_MAP_FLAGS.contains(&(flags as i32)) && !call.registers.is_32_bit_call()
 }
 
 impl Supervisor {

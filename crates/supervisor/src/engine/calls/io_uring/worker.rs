@@ -105,8 +105,7 @@ impl Supervisor {
 
         let mut registers = call.registers;
         // It has no stack, and must not seem to have that of the caller.
-        registers.rsp = 0;
-        registers.rbp = 0;
+        registers.clear_stack();
         let idle_call = self.call_in_vdso(id, call.process, call.host, registers);
         let thread =
             Thread { call: Some(idle_call.into()), may_have_signals: true, ..Thread::new(call.process, call.host) };

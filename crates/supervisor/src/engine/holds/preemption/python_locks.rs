@@ -7,13 +7,13 @@
 use nix::unistd::Pid;
 use rashomon_binary::{CodeMap, Site};
 use rashomon_core::{HoldPlace, Preemption};
+use rashomon_tracee::{Tracee, python_frames};
 
 use super::Place;
 use crate::engine::Supervisor;
-use crate::engine::code::{FileSite, python_frames};
+use crate::engine::code::FileSite;
 use crate::engine::holds::code_places::name_hash;
 use crate::engine::memory::{Memory, Ptr};
-use crate::sys::Tracee;
 
 const LOCK_TYPES: [&[u8]; 2] = [b"_thread.lock", b"_thread.RLock"];
 // The offsets of `ob_type` in an object, and of `tp_name` in a type.
@@ -34,7 +34,7 @@ pub(super) fn possible_lock_methods(interpreter: &CodeMap, options: &Preemption)
 fn type_of_first_argument(thread: Pid) -> Option<Vec<u8>> {
     let memory = Memory(thread);
     let field = |object: u64, offset| memory.read::<u64>(Ptr::new(object.checked_add(offset)?)).ok();
-    let object = Tracee(thread).registers().ok()?.rdi;
+    let object = Tracee(thread).registers().ok()?.first_function_argument();
     let name = field(field(object, OBJECT_TYPE)?, TYPE_NAME)?;
     Some(memory.read_string(Ptr::new(name)))
 }

@@ -9,10 +9,7 @@ use nix::unistd::Pid;
 use rashomon_binary::{SourceFrame, constants_range, has_symbol_table, is_language_runtime};
 use serde::{Deserialize, Serialize};
 
-use super::mappings::CodeMapping;
-use super::stack::{CallStack, StackReader};
-use crate::engine::procfs;
-use crate::sys::Tracee;
+use crate::{CallStack, CodeMapping, StackReader, Tracee, procfs};
 
 /// A handler of these signals often only logs the crash.
 const CRASH_SIGNALS: [i32; 6] = [SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGTRAP];

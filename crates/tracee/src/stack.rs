@@ -10,10 +10,8 @@ use rashomon_binary::{
     go_lock_waits, is_c_runtime_file, is_go_program, is_infrastructure_file, is_python, source_frames,
 };
 
-use super::goroutines::parked_goroutines;
-use super::mappings::CodeMapping;
-use super::python_stack::python_frames;
-use crate::sys::Tracee;
+use crate::goroutines::parked_goroutines;
+use crate::{CodeMapping, Tracee, python_frames};
 
 const MAX_DEPTH: usize = 32;
 const MAX_GOROUTINES: usize = 2_000;
@@ -25,19 +23,21 @@ const WORD_BYTES: u64 = 8;
 
 /// Reads stacks, and keeps their files open. Looking up names is slow, so it is done later, and once for all stacks.
 #[derive(Default)]
-pub(in crate::engine) struct StackReader {
+pub struct StackReader {
     files: Vec<StackFile>,
 }
 
+/// The frames of one thread or goroutine. [`StackNames`] has their names.
 #[derive(Default)]
-pub(in crate::engine) struct CallStack {
+pub struct CallStack {
     /// The innermost first.
     frames: Vec<Location>,
     /// The Python functions that have called those.
     python_frames: Vec<SourceFrame>,
     /// Whether the innermost function has an unwind table. Go and the code of a JIT compiler have none.
-    pub(super) starts_in_native_code: bool,
-    pub(in crate::engine) starts_in_go: bool,
+    pub(crate) starts_in_native_code: bool,
+    /// Whether the innermost function is Go code.
+    pub starts_in_go: bool,
 }
 
 /// An index of [`StackReader::files`], and the offset of an instruction in that file.
@@ -53,19 +53,18 @@ struct StackFile {
 }
 
 /// The functions outside of standard libraries. A stripped one is like `server+0x11a9`.
-pub(in crate::engine) struct StackNames(BTreeMap<Location, Vec<SourceFrame>>);
+pub struct StackNames(BTreeMap<Location, Vec<SourceFrame>>);
 
 impl StackReader {
     /// `None` if the thread was killed, or its memory can't be read.
-    pub(in crate::engine) fn read(&mut self, thread: Pid) -> Option<CallStack> {
+    pub fn read(&mut self, thread: Pid) -> Option<CallStack> {
         let registers = Tracee(thread).registers().ok()?;
         let memory = File::open(format!("/proc/{thread}/mem")).ok()?;
-        let frame = FrameRegisters { instruction: registers.rip, stack: registers.rsp, base: registers.rbp };
-        Some(self.unwind(thread, &memory, &CodeMapping::all_of(thread), frame))
+        Some(self.unwind(thread, &memory, &CodeMapping::all_of(thread), registers.frame()))
     }
 
     /// Like [`Self::read`], but Python functions replace those of their interpreter.
-    pub(in crate::engine) fn read_with_python(&mut self, thread: Pid) -> Option<CallStack> {
+    pub fn read_with_python(&mut self, thread: Pid) -> Option<CallStack> {
         let mut stack = self.read(thread)?;
         let file_names = stack.frames.iter().map(|(file, _)| self.files[*file].mapping.file_name());
         let in_interpreter = file_names.enumerate().find(|(_, name)| is_python(name));
@@ -80,7 +79,7 @@ impl StackReader {
     }
 
     /// The stacks of the parked goroutines; empty for a program in another language.
-    pub(in crate::engine) fn read_goroutines(&mut self, process: Pid) -> Vec<CallStack> {
+    pub fn read_goroutines(&mut self, process: Pid) -> Vec<CallStack> {
         if !File::open(format!("/proc/{process}/exe")).is_ok_and(|file| is_go_program(&file)) {
             return Vec::new();
         }
@@ -91,7 +90,7 @@ impl StackReader {
     }
 
     /// Returns a test for the stacks so far: whether a goroutine waits for a mutex, or to send on a channel.
-    pub(in crate::engine) fn go_lock_test(&self) -> impl Fn(&CallStack) -> bool + use<> {
+    pub fn go_lock_test(&self) -> impl Fn(&CallStack) -> bool + use<> {
         let mut waits = BTreeSet::new();
         for (index, StackFile { file, offsets, .. }) in self.files.iter().enumerate().filter(|(_, file)| file.is_go) {
             waits.extend(go_lock_waits(file, offsets).into_iter().map(|offset| (index, offset)));
@@ -147,7 +146,7 @@ impl StackReader {
     }
 
     /// For all stacks so far.
-    pub(in crate::engine) fn names(&self) -> StackNames {
+    pub fn names(&self) -> StackNames {
         let mut names = BTreeMap::new();
         for (index, StackFile { mapping, file, offsets, .. }) in self.files.iter().enumerate() {
             let file_name = mapping.file_name();
@@ -166,7 +165,7 @@ impl StackReader {
 
 impl StackNames {
     /// The innermost first.
-    pub(in crate::engine) fn own_frames(&self, stack: &CallStack) -> Vec<SourceFrame> {
+    pub fn own_frames(&self, stack: &CallStack) -> Vec<SourceFrame> {
         let native = stack.frames.iter().filter_map(|location| self.0.get(location)).flatten();
         native.chain(&stack.python_frames).take(MAX_DEPTH).cloned().collect()
     }

@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use nix::unistd::Pid;
 use rashomon_binary::SourceFrame;
 
-use crate::engine::memory::{Memory, Ptr};
-use crate::sys::Tracee;
+use crate::Tracee;
 
 const MAX_DEPTH: usize = 32;
 /// How far the native stack is searched for a pointer to the thread state.
@@ -71,21 +70,22 @@ const LAYOUTS: [Layout; 5] = [
 ];
 
 /// The innermost first, without the standard library. `None` if the file name of the interpreter has no known version.
-pub(in crate::engine) fn python_frames(thread: Pid, file_name: &str, max_frames: usize) -> Option<Vec<SourceFrame>> {
+pub fn python_frames(thread: Pid, file_name: &str, max_frames: usize) -> Option<Vec<SourceFrame>> {
     let layout = LAYOUTS.iter().find(|layout| file_name.contains(layout.name))?;
-    let interpreter = Interpreter { memory: Memory(thread), layout };
+    let interpreter = Interpreter { thread: Tracee(thread), layout };
     let registers = Tracee(thread).registers().ok()?;
     // The interpreter passes the thread state from function to function, so no symbol is needed to find it.
     let slots = (0..).step_by(size_of::<u64>()).take(MAX_SCANNED_WORDS);
-    let stack = slots.map_while(|offset| interpreter.word(registers.rsp, offset));
+    let stack = slots.map_while(|offset| interpreter.word(registers.stack_pointer(), offset));
     let mut tried = BTreeSet::new();
     let candidates = registers.general().into_iter().chain(stack).filter(|word| tried.insert(*word));
-    let states = candidates.filter(|state| interpreter.word(*state, layout.thread_id) == Some(registers.fs_base));
+    let states =
+        candidates.filter(|state| interpreter.word(*state, layout.thread_id) == Some(registers.thread_pointer()));
     states.map(|state| interpreter.frames(state, max_frames)).find(|frames| !frames.is_empty())
 }
 
 struct Interpreter<'a> {
-    memory: Memory,
+    thread: Tracee,
     layout: &'a Layout,
 }
 
@@ -122,11 +122,12 @@ impl Interpreter<'_> {
 
     fn content(&self, object: u64, offset: u64) -> Option<Vec<u8>> {
         let len = self.word(object, OBJECT_LENGTH).filter(|len| (1..=MAX_OBJECT_BYTES).contains(len))?;
-        self.memory.read_bytes(Ptr::new(object.checked_add(offset)?), len as usize).ok()
+        self.thread.read_exactly(object.checked_add(offset)?, len as usize)
     }
 
     fn word(&self, object: u64, offset: u64) -> Option<u64> {
-        self.memory.read(Ptr::new(object.checked_add(offset)?)).ok()
+        let bytes = self.thread.read_exactly(object.checked_add(offset)?, size_of::<u64>())?;
+        Some(u64::from_ne_bytes(bytes.try_into().ok()?))
     }
 }
 

@@ -7,13 +7,15 @@ use std::path::Path;
 use nix::unistd::Pid;
 
 /// The number of the first field after the name in proc_pid_stat(5).
-pub(super) const STATE_FIELD: usize = 3;
+pub const STATE_FIELD: usize = 3;
 const TYPICAL_BYTES: usize = 4096;
 const USER_TIME_FIELD: usize = 14;
 const SYSTEM_TIME_FIELD: usize = 15;
 
+/// What the kernel does with a thread.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum ThreadState {
+#[expect(missing_docs, reason = "proc_pid_stat(5) explains them")]
+pub enum ThreadState {
     Running,
     Sleeping,
     Zombie,
@@ -21,14 +23,16 @@ pub(super) enum ThreadState {
 }
 
 /// A part of a file such as `/proc/1/stat`.
-pub(super) struct Activity {
-    pub(super) state: ThreadState,
-    /// The processor time so far, in units of [`TICK`](super::clock::TICK).
-    pub(super) ticks: u32,
+pub struct Activity {
+    /// For a process, that of its first thread.
+    pub state: ThreadState,
+    /// The processor time so far, in units of 10 ms.
+    pub ticks: u32,
 }
 
 impl Activity {
-    pub(super) fn read(path: impl AsRef<Path>) -> Self {
+    /// A thread that has ended has no ticks, and the state [`ThreadState::Other`].
+    pub fn read(path: impl AsRef<Path>) -> Self {
         let stat = read(path);
         // The name is in parentheses, and may itself contain spaces and parentheses.
         let after_name = stat.rsplit(')').next().unwrap_or_default();
@@ -46,7 +50,7 @@ impl Activity {
 }
 
 /// The text of a file; empty if its process has ended. Names of threads need not be UTF-8.
-pub(crate) fn read(path: impl AsRef<Path>) -> String {
+pub fn read(path: impl AsRef<Path>) -> String {
     // These files report no size, so `fs::read` would start with many tiny reads.
     let mut bytes = Vec::with_capacity(TYPICAL_BYTES);
     if File::open(path).and_then(|file| file.take(u64::MAX).read_to_end(&mut bytes)).is_err() {
@@ -56,16 +60,17 @@ pub(crate) fn read(path: impl AsRef<Path>) -> String {
 }
 
 /// The value in the line `name: value`.
-pub(crate) fn value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+pub fn value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
 }
 
-pub(crate) fn thread_name(id: Pid) -> String {
+/// At most 15 bytes; by default the start of the file name of its program.
+pub fn thread_name(id: Pid) -> String {
     read(format!("/proc/{id}/comm")).trim_end().to_owned()
 }
 
 /// `thread 57 of etcd on n1`, or `thread 57 (Writer) of mongod on n1` if it has a name of its own.
-pub(crate) fn describe_thread(id: Pid, program: &str, host: &str) -> String {
+pub fn describe_thread(id: Pid, program: &str, host: &str) -> String {
     let name = thread_name(id);
     if name.is_empty() || name == program {
         format!("thread {id} of {program} on {host}")
@@ -75,6 +80,6 @@ pub(crate) fn describe_thread(id: Pid, program: &str, host: &str) -> String {
 }
 
 /// The number of the system call in which a thread waits.
-pub(super) fn current_call(id: Pid) -> Option<u64> {
+pub fn current_call(id: Pid) -> Option<u64> {
     read(format!("/proc/{id}/syscall")).split(' ').next()?.parse().ok()
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use nix::libc::{self, SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP};
 use nix::unistd::Pid;
 
-use crate::sys::Tracee;
+use crate::Tracee;
 
 const TRAP_SIGNALS: [i32; 6] = [SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP];
 
@@ -48,7 +48,7 @@ impl FatalTrap {
         self.has_ended_in_handler |= blocked & (1 << (signal - 1)) != 0;
     }
 
-    /// The value of [`Exit::trap`](crate::Exit::trap), after an end with this status of waitpid(2).
+    /// The signal of the trap that has ended the process, after an end with this status of waitpid(2).
     #[must_use]
     pub fn signal(&self, status: i32) -> Option<i32> {
         let fatal = libc::WIFSIGNALED(status).then(|| libc::WTERMSIG(status));

@@ -2,30 +2,29 @@
 
 use std::fs::{self, File};
 use std::ops::Range;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use nix::libc;
 use nix::unistd::Pid;
 
-use crate::engine::procfs;
-use crate::{CodeSite, RunHash};
-
-/// The code that the checksum of a site covers.
-const CHECKED_BYTES: usize = 256;
+use crate::procfs;
 
 /// A part of a file that is executable, read-only and private. So a write through `/proc` never reaches the file.
 #[derive(Clone)]
-pub(super) struct CodeMapping {
-    pub(super) addresses: Range<u64>,
+pub struct CodeMapping {
+    /// In the process.
+    pub addresses: Range<u64>,
     /// Of the first address, in the file.
     offset: u64,
     inode: u64,
-    pub(super) path: PathBuf,
+    /// As `/proc` shows it; not absolute for code without a file, such as `[vdso]`.
+    pub path: PathBuf,
 }
 
 impl CodeMapping {
-    pub(super) fn all_of(id: Pid) -> Vec<Self> {
+    /// Ordered by address; empty if the process has ended.
+    pub fn all_of(id: Pid) -> Vec<Self> {
         procfs::read(format!("/proc/{id}/maps")).lines().filter_map(Self::parse).collect()
     }
 
@@ -43,7 +42,7 @@ impl CodeMapping {
     }
 
     /// `None` for generated code, and if the file was deleted or replaced.
-    pub(super) fn open(&self, id: Pid) -> Option<File> {
+    pub fn open(&self, id: Pid) -> Option<File> {
         // The process may be in a container.
         let root = format!("/proc/{id}/root");
         let below_root = self.path.strip_prefix(fs::read_link(&root).ok()?).ok()?;
@@ -56,48 +55,36 @@ impl CodeMapping {
     }
 
     /// `None` if that part of the file is not in this mapping.
-    pub(super) fn address_of(&self, offset: u64) -> Option<u64> {
+    pub fn address_of(&self, offset: u64) -> Option<u64> {
         let address = self.addresses.start.checked_add(offset.checked_sub(self.offset)?)?;
         self.addresses.contains(&address).then_some(address)
     }
 
     /// The offset in the file of one of its addresses.
-    pub(super) fn offset_of(&self, address: u64) -> u64 {
+    pub fn offset_of(&self, address: u64) -> u64 {
         address - self.addresses.start + self.offset
     }
 
-    pub(super) fn overlaps(&self, addresses: &Range<u64>) -> bool {
+    /// Whether it has one of these addresses.
+    pub fn overlaps(&self, addresses: &Range<u64>) -> bool {
         self.addresses.start < addresses.end && addresses.start < self.addresses.end
     }
 
     /// The loader may replace the end of a mapping with the data of the library.
-    pub(super) fn starts_like(&self, other: &Self) -> bool {
+    pub fn starts_like(&self, other: &Self) -> bool {
         (self.addresses.start, self.offset, self.inode) == (other.addresses.start, other.offset, other.inode)
     }
 
     /// False if the process has unloaded the library.
-    pub(super) fn is_still_in(&self, id: Pid) -> bool {
+    pub fn is_still_in(&self, id: Pid) -> bool {
         // Reading all mappings takes much longer, and preemption needs this for each hold.
         let link = format!("/proc/{id}/map_files/{:x}-{:x}", self.addresses.start, self.addresses.end);
         let is_unchanged = fs::read_link(link).is_ok_and(|path| path == self.path);
         is_unchanged || Self::all_of(id).iter().any(|mapping| mapping.starts_like(self))
     }
 
-    pub(super) fn file_name(&self) -> String {
+    /// The last part of its path, such as `libc.so.6`.
+    pub fn file_name(&self) -> String {
         self.path.file_name().unwrap_or_default().to_string_lossy().into()
     }
-
-    /// The site at an offset in the file of this mapping.
-    pub(super) fn site(&self, file: &File, offset: u64) -> Option<CodeSite> {
-        let mut code = [0; CHECKED_BYTES];
-        let len = file.read_at(&mut code, offset).ok()?;
-        let file_name = self.file_name();
-        Some(CodeSite { file_name, offset, checksum: RunHash(offset).with(&code[..len]) })
-    }
-}
-
-/// `None` if the code at this address is not from a file.
-pub(in crate::engine) fn site_at(id: Pid, address: u64) -> Option<CodeSite> {
-    let mapping = CodeMapping::all_of(id).into_iter().find(|mapping| mapping.addresses.contains(&address))?;
-    mapping.site(&mapping.open(id)?, mapping.offset_of(address))
 }

@@ -1,5 +1,7 @@
 //! Makes `rdtsc` and `cpuid` trap in the supervisor, too. This is only for speed.
 
+#![expect(unsafe_code, reason = "it installs a signal handler, and nix lacks these requests of prctl")]
+
 use std::cell::Cell;
 
 use nix::Result;

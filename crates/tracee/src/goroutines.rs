@@ -7,11 +7,12 @@ use std::ops::Range;
 use nix::unistd::Pid;
 use rashomon_binary::FrameRegisters;
 
-use crate::engine::memory::{MAX_BYTES, Memory, Ptr};
-use crate::engine::procfs;
+use crate::{Tracee, procfs};
 
 /// Go maps its heap in multiples of this size.
 const CHUNK_BYTES: u64 = 4 << 20;
+/// The heap is read in parts of this size.
+const PART_BYTES: usize = 1 << 20;
 const MAX_SCANNED_BYTES: usize = 256 << 20;
 
 // The indexes of words in `runtime.g`.
@@ -26,11 +27,12 @@ const SAVED_FRAME_POINTER: Range<usize> = 12..14;
 /// The registers with which each goroutine will go on.
 pub(super) fn parked_goroutines(process: Pid) -> Vec<FrameRegisters> {
     let maps = procfs::read(format!("/proc/{process}/maps"));
-    let parts = maps.lines().filter_map(heap_addresses).flat_map(|heap| heap.step_by(MAX_BYTES));
+    let parts = maps.lines().filter_map(heap_addresses).flat_map(|heap| heap.step_by(PART_BYTES));
     let mut goroutines = Vec::new();
-    for start in parts.take(MAX_SCANNED_BYTES / MAX_BYTES) {
-        let count = MAX_BYTES / size_of::<u64>();
-        let Ok(words) = Memory(process).read_array::<u64>(Ptr::new(start), count) else { continue };
+    for start in parts.take(MAX_SCANNED_BYTES / PART_BYTES) {
+        let Some(bytes) = Tracee(process).read_exactly(start, PART_BYTES) else { continue };
+        let (words, _) = bytes.as_chunks();
+        let words = Vec::from_iter(words.iter().map(|word| u64::from_ne_bytes(*word)));
         for (object, address) in words.windows(SAVED_FRAME_POINTER.end).zip((start..).step_by(size_of::<u64>())) {
             if object[OWN_ADDRESS] == address {
                 goroutines.extend(saved_registers(object));
