@@ -3,7 +3,7 @@
 
 /// Each file of a `global_asm!`, with the prefix of its labels.
 const FILES: [(&str, &str); 2] = [
-    (".Lwrong_clock_", include_str!("../../crates/sandbox/src/clock/wrong_clock.s")),
+    (".Lwrong_clock_", include_str!("../../crates/sandbox/src/arch/wrong_clock.s")),
     (".Lvdso_", include_str!("../../crates/supervisor/src/arch/vdso.s")),
 ];
 

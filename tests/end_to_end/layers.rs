@@ -147,3 +147,19 @@ fn only_main_uses_the_command_line() {
     let output = Command::new("grep").args(search).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stdout), "src/main.rs\n");
 }
+
+/// A port to another processor should only have to change the modules named `arch`.
+#[test]
+fn only_arch_names_registers() {
+    // Without `r8` to `r15`, which tests use as the names of keys.
+    let registers = r"\b([re]([abcd]x|[sd]i|[sb]p|ip)|orig_rax|eflags|[fg]s_base|user_regs_struct)\b";
+    let sources = ["--include=*.rs", "--include=*.s", "--exclude=tests.rs", "--exclude-dir=tests", "crates", "src"];
+    let search = ["--recursive", "--files-with-matches", "--ignore-case", "-E", registers];
+    let output = Command::new("grep").args(search).args(sources).output().unwrap();
+    let files = String::from_utf8(output.stdout).unwrap();
+
+    let is_in_arch = |file: &&str| file.contains("/src/arch/") || file.ends_with("/src/arch.rs");
+    let (allowed, wrong): (Vec<_>, Vec<_>) = files.lines().partition(is_in_arch);
+    assert!(allowed.contains(&"crates/tracee/src/arch.rs"), "the search has missed the registers: {allowed:?}");
+    assert!(wrong.is_empty(), "give the register a name by its purpose, in `arch`: {wrong:?}");
+}

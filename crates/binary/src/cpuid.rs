@@ -9,12 +9,11 @@ use std::fs::File;
 use iced_x86::Mnemonic;
 use memchr::memmem;
 
+use crate::CPUID;
 use crate::disassembly::reachable;
 use crate::elf::{Elf, Section};
 use crate::functions::unwind_ranges_at;
 
-/// The bytes of the instruction.
-pub const CPUID: [u8; 2] = [0x0f, 0xa2];
 /// Code is searched in parts that fit into the cache of the processor.
 const CHUNK_BYTES: usize = 128 << 10;
 

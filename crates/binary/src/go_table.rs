@@ -2,6 +2,7 @@
 
 use std::fs::File;
 
+use crate::arch::GO_PADDING;
 use crate::elf::{Elf, Section, Symbol, name_at};
 use crate::functions::Function;
 use crate::infrastructure::is_go_infrastructure;
@@ -11,8 +12,6 @@ const MAGIC_1_18: u64 = 0xffff_fff0;
 const MAGIC_1_20: u64 = 0xffff_fff1;
 const WORD: usize = size_of::<u64>();
 const HALF_WORD: usize = size_of::<u32>();
-/// The linker fills the space between functions with `int3`.
-const PADDING: u8 = 0xcc;
 /// With cgo, the start code of C comes first. It is shorter than this.
 const MAX_FOREIGN_BYTES: u64 = 1 << 16;
 const FUNCTION_ALIGNMENT: usize = 16;
@@ -62,7 +61,7 @@ fn find_origin(elf: &Elf<'_>, functions: &[Function]) -> Option<u64> {
     let code = text.read_all()?;
     let follows_padding = |position: u64| {
         let position = position as usize;
-        matches!(code.get(position.saturating_sub(1)..=position), Some(&[PADDING, first]) if first != PADDING)
+        matches!(code.get(position.saturating_sub(1)..=position), Some(&[GO_PADDING, first]) if first != GO_PADDING)
     };
     let fits = |shift: &u64| {
         let sample = functions.iter().take(SAMPLED_FUNCTIONS);

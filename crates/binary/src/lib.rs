@@ -9,6 +9,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod arch;
 mod cache;
 mod code_map;
 mod coverage;
@@ -25,10 +26,11 @@ mod source_names;
 mod unreached;
 mod unwind;
 
+pub use arch::{BITNESS, CPUID};
 pub use cache::{BuildId, CodeCache};
 pub use code_map::{CodeMap, Site, UnreadableCode};
 pub use coverage::{Coverage, FileCoverage, log_line_kind};
-pub use cpuid::{CPUID, find_cpuid};
+pub use cpuid::find_cpuid;
 pub use go_table::is_go_program;
 pub use index_set::IndexSet;
 pub use infrastructure::{is_c_runtime_file, is_infrastructure_file, is_language_runtime, is_python};
@@ -36,9 +38,6 @@ pub use redirect::redirect_to_file;
 pub use source_names::{SourceFrame, constants_range, go_lock_waits, has_symbol_table, source_frames};
 pub use unreached::UnreachedPart;
 pub use unwind::{Caller, FrameRegisters, UnwindTable};
-
-/// The mode of the processor, for the decoder.
-pub const BITNESS: u32 = 64;
 
 #[cfg(test)]
 mod tests;

@@ -9,26 +9,9 @@ use object::elf::{EM_X86_64, FileHeader64, PF_R, PF_X, PT_GNU_EH_FRAME, PT_LOAD,
 use object::pod::bytes_of_slice;
 use object::read::elf::{FileHeader, ProgramHeader, SectionHeader, Sym};
 
-const PAGE_BYTES: u64 = 4096;
+use crate::arch::APPEND_LINE;
 
-/// `void append_line(const char *text, size_t len)`. The path of the file follows the code.
-const APPEND_LINE: &[&[u8]] = &[
-    b"\x6a\x0a",               // push '\n'
-    b"\x48\x89\xe0",           // mov rax, rsp
-    b"\x6a\x01\x50",           // push 1; push rax: the iovec of the line break
-    b"\x56\x57",               // push rsi; push rdi: the iovec of the text
-    b"\x48\x8d\x3d\x2e\0\0\0", // lea rdi, [path]
-    b"\xbe\x41\x04\x08\0",     // mov esi, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC
-    b"\xba\xb6\x01\0\0",       // mov edx, 0o666
-    b"\xb8\x02\0\0\0\x0f\x05", // open
-    b"\x89\xc7",               // mov edi, eax
-    b"\x48\x89\xe6",           // mov rsi, rsp
-    b"\xba\x02\0\0\0",         // mov edx, 2
-    b"\xb8\x14\0\0\0\x0f\x05", // writev
-    b"\xb8\x03\0\0\0\x0f\x05", // close
-    b"\x48\x83\xc4\x28",       // add rsp, 40
-    b"\xc3",                   // ret
-];
+const PAGE_BYTES: u64 = 4096;
 
 /// A copy of the library in which `function(text, len)` appends a line to the file at `path`.
 ///

@@ -4,9 +4,10 @@ use std::fs::File;
 
 use gimli::{
     BaseAddresses, CfaRule, EhFrame, EhFrameHdr, EndianSlice, FrameDescriptionEntry, LittleEndian, RegisterRule,
-    UnwindContext, UnwindSection, X86_64,
+    UnwindContext, UnwindSection,
 };
 
+use crate::arch::{FRAME_POINTER, RETURN_ADDRESS, STACK_POINTER};
 use crate::elf::Elf;
 
 const ADDRESS_BYTES: u8 = 8;
@@ -14,11 +15,11 @@ const ADDRESS_BYTES: u8 = 8;
 /// The registers that locate a stack frame.
 #[derive(Clone, Copy, Debug)]
 pub struct FrameRegisters {
-    /// `rip`. In all frames but the innermost one, this is a return address.
+    /// The instruction pointer. In all frames but the innermost one, this is a return address.
     pub instruction: u64,
-    /// `rsp`.
+    /// The stack pointer.
     pub stack: u64,
-    /// `rbp`.
+    /// The frame pointer.
     pub base: u64,
 }
 
@@ -75,15 +76,15 @@ impl UnwindTable {
         let mut context = UnwindContext::new();
         let row = self.entry_at(address)?.unwind_info_for_address(&table, &self.bases, &mut context, address).ok()?;
         let stack = match *row.cfa() {
-            CfaRule::RegisterAndOffset { register: X86_64::RSP, offset } => frame.stack.checked_add_signed(offset)?,
-            CfaRule::RegisterAndOffset { register: X86_64::RBP, offset } => frame.base.checked_add_signed(offset)?,
+            CfaRule::RegisterAndOffset { register: STACK_POINTER, offset } => frame.stack.checked_add_signed(offset)?,
+            CfaRule::RegisterAndOffset { register: FRAME_POINTER, offset } => frame.base.checked_add_signed(offset)?,
             _ => return None,
         };
         let saved = |register| match row.register(register) {
             Some(RegisterRule::Offset(offset)) => read_word(stack.checked_add_signed(offset)?),
             _ => None,
         };
-        let Some(instruction) = saved(X86_64::RA) else { return Some(Caller::EndOfStack) };
-        Some(Caller::Frame(FrameRegisters { instruction, stack, base: saved(X86_64::RBP).unwrap_or(frame.base) }))
+        let Some(instruction) = saved(RETURN_ADDRESS) else { return Some(Caller::EndOfStack) };
+        Some(Caller::Frame(FrameRegisters { instruction, stack, base: saved(FRAME_POINTER).unwrap_or(frame.base) }))
     }
 }

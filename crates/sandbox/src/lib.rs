@@ -35,6 +35,7 @@
 //! A second one, at least half a second later, kills everything. Nodes do not get the terminal's Ctrl-C.
 
 mod addresses;
+mod arch;
 mod clock;
 mod connections;
 mod container;

@@ -5,42 +5,20 @@
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-use nix::libc::PATH_MAX;
 use rashomon_command::quote;
 
-const CODE_BYTES: usize = 256;
-/// The code is followed by the path of the link, and then by zeros.
-const FILE_BYTES: usize = CODE_BYTES + PATH_MAX as usize;
-
-#[cfg(target_arch = "x86_64")]
-#[expect(unsafe_code, reason = "the assembler code is only read here, and guarantees its length")]
-mod code {
-    use super::{CODE_BYTES, FILE_BYTES};
-
-    core::arch::global_asm!(include_str!("link_program.s"), code_bytes = const CODE_BYTES, file_bytes = const FILE_BYTES);
-
-    unsafe extern "C" {
-        #[link_name = "rashomon_link_program"]
-        pub(super) safe static CODE: [u8; CODE_BYTES];
-    }
-}
-
-/// Other processors get a script.
-#[cfg(not(target_arch = "x86_64"))]
-mod code {
-    pub(super) static CODE: [u8; 0] = [];
-}
+use crate::arch::{LINK_FILE_BYTES, LINK_PROGRAM};
 
 /// The content of an executable file. It creates a symbolic link at `link` whose target is its argument, and exits when that link
 /// has been removed. If the link exists already, it first waits for its turn.
 #[must_use]
 pub fn link_program(link: &Path) -> Vec<u8> {
-    if code::CODE.is_empty() {
+    if LINK_PROGRAM.is_empty() {
         return script(link).into_bytes();
     }
-    let mut program = code::CODE.to_vec();
+    let mut program = LINK_PROGRAM.to_vec();
     program.extend(link.as_os_str().as_bytes());
-    program.resize(FILE_BYTES, 0);
+    program.resize(LINK_FILE_BYTES, 0);
     program
 }
 

@@ -9,25 +9,9 @@ use std::sync::OnceLock;
 use object::{Object, ObjectSegment, ObjectSymbol};
 
 use super::{ClockError, WallClock};
+use crate::arch::WRONG_CLOCK;
 
-/// `wrong_clock.s`: five numbers, an entry of eight bytes for each of [`FUNCTIONS`], and the code that they jump to.
-#[cfg(target_arch = "x86_64")]
-#[expect(unsafe_code, reason = "the assembler code is only read here, and guarantees its length")]
-mod code {
-    core::arch::global_asm!(include_str!("wrong_clock.s"));
-
-    unsafe extern "C" {
-        #[link_name = "rashomon_wrong_clock"]
-        pub(super) safe static WRONG_CLOCK: [u8; 288];
-    }
-}
-
-/// Other processors are not supported.
-#[cfg(not(target_arch = "x86_64"))]
-mod code {
-    pub(super) static WRONG_CLOCK: [u8; 0] = [];
-}
-
+/// [`WRONG_CLOCK`] has five numbers, an entry of eight bytes for each of these, and the code that they jump to.
 const FUNCTIONS: [&str; 3] = ["__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"];
 const ENTRIES_AT: u64 = 40;
 
@@ -61,7 +45,7 @@ impl Mapping {
 pub(super) struct Vdso {
     length: u64,
     functions: [u64; 3],
-    /// The unused space at the end, for [`code::WRONG_CLOCK`].
+    /// The unused space at the end, for [`WRONG_CLOCK`].
     code_at: u64,
 }
 
@@ -73,7 +57,7 @@ impl Vdso {
     }
 
     fn read() -> Result<Self, String> {
-        if code::WRONG_CLOCK.is_empty() {
+        if WRONG_CLOCK.is_empty() {
             return Err("only x86-64 is supported".into());
         }
         let mapping = Mapping::of(Path::new("/proc/self")).ok_or("the kernel provides no vDSO")?;
@@ -88,7 +72,7 @@ impl Vdso {
         };
         let functions = [address(FUNCTIONS[0])?, address(FUNCTIONS[1])?, address(FUNCTIONS[2])?];
         let used = image.segments().map(|segment| segment.address() + segment.size()).max().unwrap_or(length);
-        let code_at = length.checked_sub(code::WRONG_CLOCK.len() as u64).filter(|at| *at >= used);
+        let code_at = length.checked_sub(WRONG_CLOCK.len() as u64).filter(|at| *at >= used);
         let code_at = code_at.ok_or("the vDSO has no free space")?;
         Ok(Self { length, functions, code_at })
     }
@@ -99,7 +83,7 @@ impl Vdso {
     pub(super) fn is_in_use_at(&self, instruction: u64, mapping: &Mapping) -> bool {
         let offset =
             instruction.checked_sub(mapping.start + self.code_at).and_then(|offset| usize::try_from(offset).ok());
-        let before = offset.and_then(|offset| code::WRONG_CLOCK.get(..offset));
+        let before = offset.and_then(|offset| WRONG_CLOCK.get(..offset));
         mapping.contains(instruction) && !before.is_some_and(|before| before.ends_with(&SYSTEM_CALL))
     }
 
@@ -112,7 +96,7 @@ impl Vdso {
         let rate = (i64::from(clock.rate_ppm) << 32) / 1_000_000;
         let numbers = [clock.since_ns, clock.ahead_ns, rate, clock.strobe_ns, clock.strobe_bit];
         let mut code: Vec<u8> = numbers.into_iter().flat_map(i64::to_le_bytes).collect();
-        code.extend_from_slice(&code::WRONG_CLOCK[code.len()..]);
+        code.extend_from_slice(&WRONG_CLOCK[code.len()..]);
         let jumps = (0..).zip(self.functions).map(|(number, function)| {
             let distance = self.code_at + ENTRIES_AT + 8 * number - (function + JUMP_LENGTH);
             let jump = [&[JUMP][..], &(distance as u32).to_le_bytes()].concat();

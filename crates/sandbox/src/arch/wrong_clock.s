@@ -1,4 +1,4 @@
-# Code for the vDSO of a process with a wrong wall clock. vdso.rs copies it there, fills in the numbers, and makes the kernel's
+# Code for the vDSO of a process with a wrong wall clock. clock/vdso.rs copies it there, fills in the numbers, and makes the kernel's
 # functions jump to the three entries. It is position-independent, and follows the calling convention of C.
 #
 # Wrong time = time + AHEAD + (time - SINCE) * RATE, all in nanoseconds. STROBE is added while the time has the bit STROBE_BIT.
