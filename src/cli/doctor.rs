@@ -16,11 +16,12 @@ use rashomon_core::NodeId;
 use rashomon_description::Description;
 use rashomon_install::{Installer, missing_tools};
 use rashomon_nemesis::{FaultCommand, FaultInjector, InjectError};
+use rashomon_node_files::RunPaths;
 use rashomon_sandbox::{
     Entered, Inside, NAME_SERVER, NodeCommand, SUBORDINATE_IDS_ADVICE, Sandbox, SandboxError, enter_for_supervisor,
     enter_with_subordinate_ids, has_several_users,
 };
-use rashomon_supervisor::{Ending, Machine, Options, RunHash, RunPaths, supervise};
+use rashomon_supervisor::{Ending, Machine, Options, RunHash, supervise};
 
 use super::Failure;
 use rashomon_run::{Availability, Prerequisite, SandboxInjector};

@@ -89,6 +89,7 @@ fn the_sandbox_does_not_depend_on_the_harness() {
             "crates/command",
             "crates/crash",
             "crates/disk",
+            "crates/node-files",
             "crates/supervisor",
             "crates/testing",
             "crates/tracee",

@@ -11,12 +11,13 @@ use std::time::Duration;
 use rashomon_core::{HoldOptions, Preemption, Rng};
 use rashomon_disk::model::{Loss, Rules};
 use rashomon_disk::{Disk, Failures, OutsideWrites};
+use rashomon_node_files::{NodeMounts, RunPaths};
 use rashomon_tracee::{CrashPlace, Origin};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::subnet::Subnet;
-use crate::{NodeMounts, Pressure, Reading, RunHash, RunPaths, WallClock, sys};
+use crate::{Pressure, Reading, RunHash, WallClock, sys};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 16;
 
@@ -313,7 +314,7 @@ impl Control {
         self.request(&Request::SetSubnet(subnet))
     }
 
-    /// Mounts the [`Layer`](crate::Layer) of the run, and returns the mounts for clients.
+    /// Mounts the [`Layer`](rashomon_node_files::Layer) of the run, and returns the mounts for clients.
     pub fn mount_layer(self, paths: RunPaths) -> io::Result<NodeMounts> {
         self.request_mounts(&Request::MountLayer(paths))
     }

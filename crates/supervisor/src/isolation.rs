@@ -2,22 +2,19 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::linux::net::SocketAddrExt;
-use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::{Path, PathBuf};
 
-use nix::libc;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
-use nix::sys::statvfs::statvfs;
 use nix::unistd::Pid;
+use rashomon_node_files::entries_named_in;
+use rashomon_node_files::mounts::{NOTHING, bind_mount, open_path, remount};
 
 use crate::{SupervisorError, sys};
 
 const THIS_THREAD: Pid = Pid::from_raw(0);
-pub(crate) const NOTHING: Option<&str> = None;
 /// Programs leave files there that later runs would find.
 const TEMPORARY: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 const MEMORY_SETTINGS: &str = "/sys/kernel/mm";
@@ -70,7 +67,7 @@ fn pin_to(core: usize) {
 }
 
 /// A view of the files in which those of the machine are read-only, and `/tmp`, `/var/tmp` and `/dev/shm` are empty and
-/// in memory. The supervisor and the controller work in it, and the [`Layer`](crate::Layer) of a run lies on top of it.
+/// in memory. The supervisor and the controller work in it, and the [`Layer`](rashomon_node_files::Layer) of a run lies on top of it.
 #[derive(Clone, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct PrivateFiles {
     /// Files or folders of the machine, each with a path in one of the empty folders at which it is visible.
@@ -128,29 +125,6 @@ fn bind_writable(source: &File, target: &Path) -> io::Result<()> {
     Ok(remount(target, MsFlags::empty())?)
 }
 
-/// Sets the flags of one mount, such as `MS_RDONLY`.
-pub(crate) fn remount(target: &Path, flags: MsFlags) -> nix::Result<()> {
-    // A user namespace must keep these. Both calls use the same bits for them.
-    let locked = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
-    let kept = MsFlags::from_bits_truncate(statvfs(target)?.flags().bits()) & locked;
-    mount(NOTHING, target, NOTHING, MsFlags::MS_REMOUNT | MsFlags::MS_BIND | flags | kept, NOTHING)
-}
-
-pub(crate) fn entries_named_in(folder: &Path, text: &str) -> Vec<PathBuf> {
-    if !is_named_in(folder, text) {
-        return Vec::new();
-    }
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    entries.map(|entry| entry.path()).filter(|path| is_named_in(path, text)).collect()
-}
-
-/// `/tmp/a` is named in `/tmp/a/b`, but not in `/tmp/ab`.
-fn is_named_in(path: &Path, text: &str) -> bool {
-    let Some(path) = path.to_str() else { return false };
-    let continues_name = |next: char| next.is_alphanumeric() || "-_.".contains(next);
-    text.split(path).skip(1).any(|rest| !rest.starts_with(continues_name))
-}
-
 /// `/proc` stays writable: the supervisor replaces the vDSO through it.
 fn make_read_only() -> nix::Result<()> {
     sys::make_mounts_read_only()?;
@@ -180,25 +154,4 @@ fn show_memory_settings() {
     for (name, value) in HUGE_PAGE_SETTINGS {
         let _ = fs::write(folder.join(name), value);
     }
-}
-
-/// Opens a file or folder, so that it stays reachable when a mount covers it.
-pub(crate) fn open_path(path: &Path) -> io::Result<File> {
-    File::options().read(true).custom_flags(libc::O_PATH).open(path)
-}
-
-pub(crate) fn path_of(file: &File) -> PathBuf {
-    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
-}
-
-pub(crate) fn bind_mount(source: &File, target: &Path) -> io::Result<()> {
-    // A mount point must be of the same kind as its source.
-    if source.metadata()?.is_dir() {
-        fs::create_dir_all(target)?;
-    } else if !target.exists() {
-        fs::create_dir_all(target.parent().unwrap_or(target))?;
-        fs::write(target, "")?;
-    }
-    mount(Some(&path_of(source)), target, NOTHING, MsFlags::MS_BIND | MsFlags::MS_REC, NOTHING)?;
-    Ok(())
 }

@@ -25,7 +25,6 @@ mod control;
 mod engine;
 mod isolation;
 mod machine;
-mod node_files;
 mod options;
 mod report;
 mod site;
@@ -42,7 +41,6 @@ pub use control::{
 pub use engine::supervise;
 pub use isolation::{Core, PrivateFiles};
 pub use machine::{Machine, check_address_layout};
-pub use node_files::{Layer, NodeFiles, NodeMounts, RunPaths};
 pub use options::Options;
 pub use report::{BlockedThread, Ending, HeldThread, HoldCause, Report, SiteCounts, SupervisorError, WaitReason};
 pub use site::CodeSite;

@@ -8,9 +8,9 @@ use anyhow::{Context, Result};
 use rashomon_command::inherited_variables;
 use rashomon_description::provide_python_package;
 use rashomon_install::Installer;
+use rashomon_node_files::{NodeFiles, RunPaths};
 use rashomon_plan::Plan;
 use rashomon_sandbox::{MountNamespace, Sandbox, is_in_virtual_time};
-use rashomon_supervisor::{NodeFiles, RunPaths};
 
 use crate::loaded::FileNames;
 

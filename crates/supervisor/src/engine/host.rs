@@ -11,6 +11,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::Pid;
 use rashomon_core::Time;
 use rashomon_disk::Disk;
+use rashomon_node_files::{Layer, NodeMounts};
 
 use super::Supervisor;
 use super::budget::HostSpending;
@@ -18,7 +19,7 @@ use super::clock::after;
 use super::file_operations::AwaitedOperations;
 use super::holds::Holds;
 use super::interfaces::Interfaces;
-use crate::{Breakpoint, HostId, Layer, NodeMounts, WallClock};
+use crate::{Breakpoint, HostId, WallClock};
 
 /// The abstract name of [`Host::listener`].
 pub(super) const LISTENER_NAME: &[u8] = b"rashomon-supervisor";

@@ -70,7 +70,7 @@ struct Supervisor {
     random: Random,
     hosts: Vec<Host>,
     /// The files of clients and nodes, once the first process has asked for them.
-    layer: Option<crate::Layer>,
+    layer: Option<rashomon_node_files::Layer>,
     network: Network,
     /// The process of the command. It may use [`Control`](crate::Control), and the run ends with it.
     first: Pid,

@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 use rashomon_core::Time;
 use rashomon_disk::Disk;
 use rashomon_disk::model::Loss;
+use rashomon_node_files::{Layer, NodeFiles, NodeMounts, RunPaths};
 use serde::Serialize;
 
 use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait};
@@ -18,7 +19,7 @@ use crate::control::Request;
 use crate::engine::budget::HostSpending;
 use crate::engine::file_operations::AwaitedOperations;
 use crate::engine::host::Host;
-use crate::{Breakpoint, DiskRequest, HostId, HostStatus, Layer, NodeFiles, NodeMounts, RunPaths, sys};
+use crate::{Breakpoint, DiskRequest, HostId, HostStatus, sys};
 
 /// The descriptors for the namespaces of hosts start here, far above the inherited ones.
 const NAMESPACE_DESCRIPTORS: i32 = 700;

@@ -4,6 +4,8 @@
 //! but each node has another one for `/tmp` and the home folder. The controller stays outside, and writes the results.
 
 mod layer;
+pub mod mounts;
+mod named_paths;
 mod private_folder;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,8 +14,8 @@ use std::{env, fs, io};
 
 use serde::{Deserialize, Serialize};
 
-use crate::isolation::entries_named_in;
 pub use layer::{Layer, NodeMounts};
+pub use named_paths::entries_named_in;
 
 const TMP: &str = "/tmp";
 /// Programs expect that they can add files to these folders, and to those in a home folder.
@@ -119,8 +121,8 @@ impl NodeFiles {
         }
     }
 
-    /// With [`PrivateFiles`](crate::PrivateFiles), `/tmp` only has what the run needs.
-    pub(crate) fn share_entries_of_tmp(&mut self) -> io::Result<()> {
+    /// Lets the nodes share all that is in `/tmp` now. In virtual time, it only has what the run needs.
+    pub fn share_entries_of_tmp(&mut self) -> io::Result<()> {
         for entry in fs::read_dir(TMP)? {
             self.share(&entry?.path());
         }

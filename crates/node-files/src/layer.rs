@@ -12,11 +12,11 @@ use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::unistd::{chroot, fchdir};
 
-use super::private_folder::{PrivateFolder, bind_read_only, mount_points, staged};
-use super::{Access, NodeFiles};
-use crate::isolation::{NOTHING, bind_mount, open_path};
+use crate::mounts::{NOTHING, bind_mount, open_path};
+use crate::private_folder::{PrivateFolder, bind_read_only, mount_points, staged};
+use crate::{Access, NodeFiles};
 
-/// The mount namespace of a node, or of the clients. It gets the later mounts of the controller on [writable](super::RunPaths) paths,
+/// The mount namespace of a node, or of the clients. It gets the later mounts of the controller on [writable](crate::RunPaths) paths,
 /// such as disks.
 #[derive(Debug)]
 pub struct NodeMounts {

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
-use crate::isolation::{NOTHING, bind_mount, open_path, path_of, remount};
+use crate::mounts::{NOTHING, bind_mount, open_path, path_of, remount};
 
 /// Only root may use the first option, which allows to rename existing folders.
 const OVERLAY_OPTIONS: [&str; 2] = ["redirect_dir=on", "userxattr"];
