@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::statvfs;
 use nix::unistd::geteuid;
+use rashomon_control::RunHash;
 use rashomon_core::NodeId;
 use rashomon_description::Description;
 use rashomon_install::{Installer, missing_tools};
@@ -21,7 +22,7 @@ use rashomon_sandbox::{
     Entered, Inside, NAME_SERVER, NodeCommand, SUBORDINATE_IDS_ADVICE, Sandbox, SandboxError, enter_for_supervisor,
     enter_with_subordinate_ids, has_several_users,
 };
-use rashomon_supervisor::{Ending, Machine, Options, RunHash, supervise};
+use rashomon_supervisor::{Ending, Machine, Options, supervise};
 
 use super::Failure;
 use rashomon_run::{Availability, Prerequisite, SandboxInjector};

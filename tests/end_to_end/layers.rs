@@ -87,10 +87,10 @@ fn the_sandbox_does_not_depend_on_the_harness() {
             "crates/binary",
             "crates/core",
             "crates/command",
+            "crates/control",
             "crates/crash",
             "crates/disk",
             "crates/node-files",
-            "crates/supervisor",
             "crates/testing",
             "crates/tracee",
         ]
@@ -102,6 +102,12 @@ fn the_sandbox_does_not_depend_on_the_harness() {
         .filter(|(user, used)| user == Path::new("crates/sandbox") && !is_basic(used))
         .collect();
     assert_eq!(wrong, []);
+}
+
+#[test]
+fn the_sandbox_needs_the_protocol_of_the_supervisor_but_not_its_engine() {
+    assert_builds_without("crates/sandbox", &["crates/supervisor"]);
+    assert_builds_without("crates/control", &["crates/supervisor", "crates/sandbox"]);
 }
 
 #[test]

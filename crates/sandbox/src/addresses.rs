@@ -5,8 +5,8 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::sync::OnceLock;
 
+use rashomon_control::subnet::Subnet;
 use rashomon_core::NodeId;
-use rashomon_supervisor::subnet::Subnet;
 
 use crate::sandbox::MAX_NODES;
 use crate::{Sandbox, SandboxError};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 
+use rashomon_control::Control;
 use rashomon_core::NodeId;
-use rashomon_supervisor::Control;
 
 use crate::listening::parse_address;
 use crate::virtual_time::failed;

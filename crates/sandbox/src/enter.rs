@@ -55,7 +55,7 @@ pub fn enter_with_subordinate_ids() -> Result<Entered, SandboxError> {
     enter_with(Tools::find()?, IdMapper::start)
 }
 
-/// Like [`enter`] or [`enter_with_subordinate_ids`], for a process that calls [`rashomon_supervisor::supervise`] instead of building a
+/// Like [`enter`] or [`enter_with_subordinate_ids`], for a process that calls `rashomon_supervisor::supervise` instead of building a
 /// sandbox. It needs no other programs.
 pub fn enter_for_supervisor(has_subordinate_ids: bool) -> Result<Entered, SandboxError> {
     enter_with(Tools::default(), if has_subordinate_ids { IdMapper::start } else { || None })
@@ -66,7 +66,7 @@ pub fn enter_for_supervisor(has_subordinate_ids: bool) -> Result<Entered, Sandbo
 /// # Errors
 /// It is another process.
 pub fn inside_virtual_time() -> Result<Inside, SandboxError> {
-    rashomon_supervisor::Control::connect().map_err(crate::virtual_time::failed)?;
+    rashomon_control::Control::connect().map_err(crate::virtual_time::failed)?;
     Ok(Inside { tools: Tools::default(), in_user_namespace: false })
 }
 

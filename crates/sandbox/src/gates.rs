@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use rashomon_control::{Control, Link, MessageCounts};
 use rashomon_core::NodeId;
-use rashomon_supervisor::{Control, Link, MessageCounts};
 
 use crate::virtual_time::{cut_links, failed};
 use crate::{Links, Sandbox, SandboxError};

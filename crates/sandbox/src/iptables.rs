@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
-use rashomon_supervisor::subnet::Subnet;
+use rashomon_control::subnet::Subnet;
 
 use super::NetNamespace;
 use super::addresses::{client_address_for, subnet};

@@ -5,8 +5,8 @@ use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
+use rashomon_control::Control;
 use rashomon_core::{NodeId, list_nodes};
-use rashomon_supervisor::Control;
 
 use crate::gates::addresses;
 use crate::iptables::render_rules;

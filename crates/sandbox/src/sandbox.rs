@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use nix::libc::IPPROTO_TCP;
 use rashomon_command::ObservedChild;
+use rashomon_control::Control;
+use rashomon_control::subnet::{Subnet, mac_address};
 use rashomon_core::NodeId;
-use rashomon_supervisor::Control;
-use rashomon_supervisor::subnet::{Subnet, mac_address};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::addresses::subnet;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;
 
+use rashomon_control::{Breakpoint, Control, HostId, HostStatus, Link, ReachedOperation};
 use rashomon_core::{NodeId, Preemption};
-use rashomon_supervisor::{Breakpoint, Control, HostId, HostStatus, Link, ReachedOperation};
 
 use crate::addresses::{client_addresses, subnet};
 use crate::{Cause, Disturbance, HostLink, Links, NetNamespace, Node, Sandbox, SandboxError, client_address_for};

@@ -2,10 +2,10 @@
 //!
 //! [`supervise`] starts one program, and follows it and all that it starts with ptrace(2). Linux keeps doing files,
 //! memory, signals and epoll. The supervisor owns waiting, time, randomness and the network. The clock jumps when no
-//! thread can run. The same seed gives the same run, and a [`RunHash`] proves it. It needs x86-64 and Linux 5.12, but
+//! thread can run. The same seed gives the same run, and a [`RunHash`](rashomon_control::RunHash) proves it. It needs x86-64 and Linux 5.12, but
 //! no root, KVM or performance counters.
 //!
-//! The first process may ask for more hosts and for faults with [`Control`]. A process moves to a host by entering its
+//! The first process may ask for more hosts and for faults with [`Control`](rashomon_control::Control). A process moves to a host by entering its
 //! network namespace.
 //!
 //! ```no_run
@@ -17,35 +17,27 @@
 //! ```
 //!
 //! `engine/calls/table.rs` lists every system call. Threads only switch at system calls, in spin loops, and
-//! where they are [held](Control::hold). Computing takes no time.
+//! where they are [held](rashomon_control::Control::hold). Computing takes no time.
 
 mod arch;
-mod budget;
-mod control;
 mod engine;
 mod isolation;
 mod machine;
 mod options;
 mod report;
 mod site;
-pub mod subnet;
 mod sys;
 mod trace;
-mod wall_clock;
+mod usage;
 
-pub use budget::{Allowance, Budget, NodeMeter, Overrun, Pressure, Reading, Resource, memory_of};
-pub use control::{
-    Breakpoint, Control, DiskRequest, Disturbance, Exit, HostId, HostStatus, Link, MessageCounts, OperationFilter,
-    ReachedOperation, Responses, Traffic,
-};
 pub use engine::supervise;
 pub use isolation::{Core, PrivateFiles};
 pub use machine::{Machine, check_address_layout};
 pub use options::Options;
 pub use report::{BlockedThread, Ending, HeldThread, HoldCause, Report, SiteCounts, SupervisorError, WaitReason};
 pub use site::CodeSite;
-pub use trace::{RunHash, Trace};
-pub use wall_clock::WallClock;
+pub use trace::Trace;
+pub use usage::{NodeMeter, memory_of};
 
 #[cfg(test)]
 mod tests;

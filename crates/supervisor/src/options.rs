@@ -4,16 +4,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rashomon_binary::{CodeCache, Coverage};
+use rashomon_control::{Budget, HostId};
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng, Time};
 use serde::{Deserialize, Serialize};
 
-use crate::{Budget, CodeSite, HostId};
+use crate::CodeSite;
 
 /// With more than two, runtimes wake more threads and spin, which makes a run several times as expensive.
 const CORE_COUNTS: [u32; 8] = [2, 2, 2, 2, 2, 2, 2, 4];
 
 /// The options of [`supervise`](crate::supervise). Points in time count from
-/// [`Control::start_clock`](crate::Control::start_clock).
+/// [`Control::start_clock`](rashomon_control::Control::start_clock).
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Options {
     /// It determines latencies, the order of threads, and the random bytes that programs get.
@@ -26,7 +27,7 @@ pub struct Options {
     pub until: Option<Time>,
     /// The virtual time after which the run ends in any case.
     pub time_limit: Duration,
-    /// What the hosts `n1`, `n2` and so on may use. See [`Control::await_pressure`](crate::Control::await_pressure).
+    /// What the hosts `n1`, `n2` and so on may use. See [`Control::await_pressure`](rashomon_control::Control::await_pressure).
     pub budget: Budget,
     /// It has a folder with the name of each of these hosts, for its log and its data.
     pub node_folders: PathBuf,

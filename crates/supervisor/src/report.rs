@@ -1,4 +1,4 @@
-//! What a run leaves behind. Times count from [`Control::start_clock`](crate::Control::start_clock).
+//! What a run leaves behind. Times count from [`Control::start_clock`](rashomon_control::Control::start_clock).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,11 +8,12 @@ use std::process::ExitStatus;
 
 use rashomon_binary::{Coverage, SourceFrame};
 use rashomon_command::OpenedFiles;
+use rashomon_control::{Overrun, RunHash};
 use rashomon_core::{HoldOptions, HoldPlace, RejectedCall, Time};
 use rashomon_events::Events;
 use serde::{Deserialize, Serialize};
 
-use crate::{CodeSite, Overrun, RunHash, Trace};
+use crate::{CodeSite, Trace};
 
 /// A finished run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -60,7 +61,7 @@ pub struct Report {
 pub struct SiteCounts {
     /// On all hosts together.
     pub calls: u64,
-    /// The calls before which a [breakpoint](crate::Breakpoint) has stopped the thread.
+    /// The calls before which a [breakpoint](rashomon_control::Breakpoint) has stopped the thread.
     pub stops: u64,
 }
 

@@ -6,10 +6,9 @@ use std::os::unix::fs::FileExt;
 use std::str::FromStr;
 
 use nix::unistd::Pid;
+use rashomon_control::RunHash;
 use rashomon_tracee::CodeMapping;
 use serde::{Deserialize, Serialize};
-
-use crate::RunHash;
 
 /// The code that the checksum of a site covers.
 const CHECKED_BYTES: usize = 256;

@@ -12,9 +12,9 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use anyhow::Result;
+use rashomon_control::MessageCounts;
 use rashomon_core::NodeId;
 use rashomon_sandbox::{Links, VirtualLinks};
-use rashomon_supervisor::MessageCounts;
 use tokio::time::sleep;
 
 use super::Run;

@@ -7,12 +7,12 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_command::{OpenedFiles, masked};
+use rashomon_control::Overrun;
 use rashomon_events::Events;
 use rashomon_history::{History, HistoryError, parse_history, read_history};
 use rashomon_nemesis::QUIET_PERIOD;
 use rashomon_plan::{FinishedRun, Observations, Plan};
 use rashomon_rules::RunVerdict;
-use rashomon_supervisor::Overrun;
 use rashomon_verdict::{Anomaly, Remark, Signature, VerdictFile};
 use serde::{Deserialize, Serialize};
 

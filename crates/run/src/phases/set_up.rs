@@ -54,7 +54,7 @@ impl<'a> Run<'a> {
         let started_at = Instant::now();
         let nodes = cluster.nodes();
         let recorder = Arc::new(Recorder::create(&folder.history())?);
-        rashomon_supervisor::Control::current().map(rashomon_supervisor::Control::start_clock).transpose()?;
+        rashomon_control::Control::current().map(rashomon_control::Control::start_clock).transpose()?;
         let mut probes = health_probes(plan, &nodes)?;
         if let Some(hosts) = &plan.hosts {
             tokio::select! {

@@ -289,7 +289,7 @@ impl RunFolder {
 
 /// In virtual time, each read is a step of the run, which must be the same for users with and without secrets.
 fn must_search(secrets: &Secrets) -> bool {
-    !secrets.is_empty() || rashomon_supervisor::Control::current().is_some()
+    !secrets.is_empty() || rashomon_control::Control::current().is_some()
 }
 
 fn mask_file(secrets: &Secrets, path: &Path) -> io::Result<()> {

@@ -34,11 +34,12 @@ use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
 use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
+use rashomon_control::{HostId, RunHash};
 use rashomon_core::{HoldSites, NodeId, RejectedCall, Time};
 use rashomon_events::{Events, Kind};
 use rashomon_nemesis::Event;
 use rashomon_plan::{ClockStart, Plan, StallExcuse};
-use rashomon_supervisor::{Ending, HeldThread, HostId, Options, Report, RunHash, SiteCounts, Trace};
+use rashomon_supervisor::{Ending, HeldThread, Options, Report, SiteCounts, Trace};
 use rashomon_verdict::{Goal, GoalId, Required};
 
 use crate::backend::{Deadline, time_until};

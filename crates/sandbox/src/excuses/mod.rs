@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::Pid;
 use rashomon_core::{NodeEventKind, NodeId, RejectedCall};
-use rashomon_supervisor::Exit;
 
 pub use cause::Cause;
+use rashomon_control::Exit;
 use rashomon_tracee::Rejections;
 use timeline::Timeline;
 pub(crate) use timeline::{Excuse, ExitFacts, Replacement};

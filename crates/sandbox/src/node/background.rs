@@ -7,7 +7,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use rashomon_supervisor::Exit;
+use rashomon_control::Exit;
 
 /// A process that still runs this long after its node became ready is no step of the start.
 const MIN_STAY: Duration = Duration::from_secs(2);

@@ -3,10 +3,10 @@
 use std::io;
 
 use nix::sys::signal::Signal;
+use rashomon_control::DiskRequest;
 use rashomon_core::Rng;
 use rashomon_disk::model::{Loss, Rules};
 use rashomon_disk::{Disk, Failures, OutsideWrites, Power};
-use rashomon_supervisor::DiskRequest;
 
 use super::Node;
 use crate::SandboxError;

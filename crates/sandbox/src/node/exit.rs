@@ -19,12 +19,12 @@ use std::{fmt, fs};
 use nix::libc::{SIGABRT, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT, SIGKILL, SIGSEGV, SIGSYS, SIGTERM, SIGTRAP};
 use nix::unistd::Pid;
 use rashomon_command::RestartRule;
+use rashomon_control::Exit;
 use rashomon_core::{NodeEventKind, NodeId};
 use rashomon_crash::{
     Crash, Defect, last_exception_of_forking_server, mentions_closed_connection, mentions_io_error,
     mentions_unreachable_peer, quotes_io_error,
 };
-use rashomon_supervisor::Exit;
 use rashomon_tracee::CrashPlace;
 
 use super::background::BackgroundProcess;

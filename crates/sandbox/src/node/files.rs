@@ -12,8 +12,8 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns};
 use nix::unistd::{chdir, chroot, fchdir};
 use rashomon_command::Namespace;
+use rashomon_control::{Control, HostId};
 use rashomon_node_files::{Layer, NodeFiles, NodeMounts, RunPaths};
-use rashomon_supervisor::{Control, HostId};
 
 use super::Node;
 use crate::container::path_of;

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use nix::unistd::Pid;
 use rashomon_command::Tracer;
+use rashomon_control::Exit;
 use rashomon_core::RejectedCall;
-use rashomon_supervisor::Exit;
 
 use super::exit::exit_code;
 use super::process_table::ThreadStatus;

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use nix::libc::SIGKILL;
 use nix::unistd::Pid;
-use rashomon_supervisor::Exit;
+use rashomon_control::Exit;
 use rashomon_tracee::{CrashSite, FatalTrap, Origin};
 
 #[derive(Default)]

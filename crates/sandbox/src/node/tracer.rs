@@ -9,8 +9,8 @@ use nix::libc::{self, c_long};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use rashomon_command::{FileAccess, TraceEvent, Tracer, read_memory};
+use rashomon_control::{Control, Exit};
 use rashomon_disk::{unsupported_attribute, unsupported_fallocate, unsupported_ioctl, unsupported_transfer};
-use rashomon_supervisor::{Control, Exit};
 
 use super::process_table::{ProcessTable, ThreadStatus};
 use crate::listening::public_port;

@@ -12,8 +12,8 @@ use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
+use rashomon_control::Control;
 use rashomon_core::{NodeId, Rng};
-use rashomon_supervisor::Control;
 
 use crate::addresses::{client_addresses, node_at};
 use crate::iptables::render_queue_rules;

@@ -4,10 +4,11 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use rashomon_control::HostId;
 use rashomon_core::Time;
 
 use super::Supervisor;
-use crate::{HostId, sys};
+use crate::sys;
 
 pub(super) const NS_PER_US: u64 = 1000;
 const NS_PER_MS: u64 = 1_000_000;

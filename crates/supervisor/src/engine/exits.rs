@@ -6,12 +6,13 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use rashomon_control::{Exit, HostId};
 use rashomon_core::Time;
 use rashomon_tracee::Tracee;
 
 use super::{Supervisor, Thread};
+use crate::Ending;
 use crate::sys;
-use crate::{Ending, Exit, HostId};
 
 impl Supervisor {
     /// One after the other, so that their files are closed in the same order each time.

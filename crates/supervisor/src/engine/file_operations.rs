@@ -6,12 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use nix::unistd::Pid;
+use rashomon_control::{Breakpoint, HostId, OperationFilter, ReachedOperation};
 use rashomon_core::Time;
 use rashomon_events::file_pattern;
 
 use super::calls::{Call, nr};
 use super::{Supervisor, call_name};
-use crate::{Breakpoint, HostId, OperationFilter, ReachedOperation, SiteCounts};
+use crate::SiteCounts;
 
 /// Further sites are not listed. Random names without digits could make them endless.
 const MAX_SITES: usize = 200;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use nix::sched::{CloneFlags, unshare};
 use nix::unistd::Pid;
+use rashomon_control::{Breakpoint, HostId, WallClock};
 use rashomon_core::Time;
 use rashomon_disk::Disk;
 use rashomon_node_files::{Layer, NodeMounts};
@@ -19,7 +20,6 @@ use super::clock::after;
 use super::file_operations::AwaitedOperations;
 use super::holds::Holds;
 use super::interfaces::Interfaces;
-use crate::{Breakpoint, HostId, WallClock};
 
 /// The abstract name of [`Host::listener`].
 pub(super) const LISTENER_NAME: &[u8] = b"rashomon-supervisor";

@@ -12,10 +12,10 @@ use std::time::Duration;
 use nix::libc;
 use nix::mount::{MsFlags, mount};
 use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
+use rashomon_control::subnet::{Subnet, mac_address, mac_bytes};
 use rashomon_node_files::mounts::NOTHING;
 use rustix::net::netdevice::name_to_index;
 
-use crate::subnet::{Subnet, mac_address, mac_bytes};
 use crate::sys::{self, InterfaceRequest, Plain};
 
 const ETHERNET: &str = "eth0";

@@ -39,11 +39,12 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rashomon_command::OpenedFiles;
+use rashomon_control::Exit;
 use rashomon_core::Time;
 use rashomon_tracee::Rejections;
 
 use crate::arch::{Emulator, OwnTraps};
-use crate::{Ending, Exit, HeldThread, Options, Report, SupervisorError, Trace, sys};
+use crate::{Ending, HeldThread, Options, Report, SupervisorError, Trace, sys};
 use budget::Spending;
 #[cfg(test)]
 pub(crate) use calls::EMULATED;
@@ -72,7 +73,7 @@ struct Supervisor {
     /// The files of clients and nodes, once the first process has asked for them.
     layer: Option<rashomon_node_files::Layer>,
     network: Network,
-    /// The process of the command. It may use [`Control`](crate::Control), and the run ends with it.
+    /// The process of the command. It may use [`Control`](rashomon_control::Control), and the run ends with it.
     first: Pid,
     processes: BTreeMap<Pid, Process>,
     threads: BTreeMap<Pid, Thread>,
@@ -111,7 +112,7 @@ struct Supervisor {
     rejected: Rejections<Time>,
     trace: Trace,
     spending: Spending,
-    /// Whether the origin of the trace is final. A process that uses [`Control`](crate::Control) sets it later.
+    /// Whether the origin of the trace is final. A process that uses [`Control`](rashomon_control::Control) sets it later.
     is_clock_started: bool,
     ending: Option<Ending>,
 }

@@ -9,6 +9,7 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
 use rashomon_command::FileAccess;
+use rashomon_control::HostId;
 use rashomon_tracee::{Registers, Tracee, procfs};
 
 use super::calls::{Call, TimerId, nr};
@@ -16,7 +17,7 @@ use super::clock::CLOCK_ADDRESS;
 use super::stops::Watch;
 use super::{Process, Supervisor, Thread};
 use crate::sys::Plain;
-use crate::{Ending, HostId, arch};
+use crate::{Ending, arch};
 
 const OPTIONS: i32 = libc::PTRACE_O_TRACESECCOMP
     | libc::PTRACE_O_TRACESYSGOOD

@@ -4,9 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rashomon_control::HostId;
 use rashomon_core::Rng;
-
-use crate::HostId;
 
 /// The names of the variants are part of the names of the streams. Renaming one changes the run of every seed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

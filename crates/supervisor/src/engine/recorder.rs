@@ -6,11 +6,12 @@ use std::process::ExitStatus;
 
 use nix::libc;
 use nix::unistd::Pid;
+use rashomon_control::HostId;
 use rashomon_core::{NodeId, Time, count};
 use rashomon_events::{Action, Event, Events};
 
 use super::Supervisor;
-use crate::{HostId, Options};
+use crate::Options;
 
 const MAX_EVENTS: usize = 1 << 20;
 /// The bytes that are kept of one event, and of all. After that, each event only keeps [`MIN_BYTES`].

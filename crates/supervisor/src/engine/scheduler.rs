@@ -6,13 +6,13 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::unistd::Pid;
+use rashomon_control::HostId;
 use rashomon_core::Time;
 
 use super::Supervisor;
 use super::calls::{Call, Wait, nr};
 use super::clock::after;
 use super::random::Purpose;
-use crate::HostId;
 
 /// A thread that never waits lets time pass after this many system calls.
 pub(super) const CALLS_PER_TURN: u32 = 256;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use nix::libc;
 use nix::unistd::Pid;
 use rashomon_binary::{is_language_runtime, is_python};
+use rashomon_control::HostId;
 use rashomon_core::Time;
 use rashomon_tracee::{CallStack, StackReader};
 
@@ -16,7 +17,7 @@ use super::Supervisor;
 use super::calls::{Call, nr};
 use super::clock::after;
 use super::memory::Ptr;
-use crate::{BlockedThread, HostId, WaitReason};
+use crate::{BlockedThread, WaitReason};
 
 const MAX_STACKS_OF_HOLDS: usize = 5_000;
 const MAX_BLOCKED_THREADS: usize = 500;

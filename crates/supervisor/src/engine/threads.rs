@@ -8,6 +8,7 @@ use std::rc::Rc;
 use nix::Result;
 use nix::errno::Errno;
 use nix::unistd::Pid;
+use rashomon_control::{HostId, RunHash};
 use rashomon_core::Time;
 use rashomon_tracee::{CrashSite, FatalTrap, Origin, Tracee};
 
@@ -18,7 +19,6 @@ use super::code::{LoadedCode, ProcessTraps};
 use super::scheduler::CALLS_PER_TURN;
 use super::spin::SpinState;
 use super::stops::Watch;
-use crate::{HostId, RunHash};
 
 /// A process has the id of its first thread.
 pub(super) struct Process {

@@ -5,22 +5,12 @@ use std::sync::atomic::AtomicU64;
 
 use nix::Result;
 use nix::errno::Errno;
-use nix::libc::{self, c_int, c_long};
+use nix::libc::{self, c_int};
 
 use super::Plain;
 
-/// The number of the system call for [`Control`](crate::Control). Linux has none with it.
-const CONTROL_CALL: c_long = 4000;
-
 /// The bytes of a `struct ifreq`: the name of an interface, and a value whose type depends on the request.
 pub(crate) type InterfaceRequest = [u8; size_of::<libc::ifreq>()];
-
-pub(crate) fn call_supervisor(request: &[u8], response: &mut [u8]) -> Result<()> {
-    // SAFETY: the supervisor stays within both buffers. Without it, the call does nothing.
-    let result =
-        unsafe { libc::syscall(CONTROL_CALL, request.as_ptr(), request.len(), response.as_mut_ptr(), response.len()) };
-    Errno::result(result).map(drop)
-}
 
 /// One of the requests of netdevice(7) that take a `struct ifreq` without pointers.
 pub(crate) fn interface_request(

@@ -4,11 +4,11 @@ use std::fs::File;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use rashomon_control::{DiskRequest, HostId, Request};
 use rashomon_testing::not_run;
 
 use super::run;
-use crate::control::Request;
-use crate::{DiskRequest, Ending, HostId, Report};
+use crate::{Ending, Report};
 
 pub(super) const MOUNT_POINT: &str = "/tmp/test-disk";
 /// A named pipe. Opening it stands for a request to a disk whose thread gets no processor.

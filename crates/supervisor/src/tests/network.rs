@@ -2,9 +2,10 @@
 
 use std::net::Ipv4Addr;
 
+use rashomon_control::{HostId, Request};
+
 use super::{KERNEL_ARGUMENT, run_with_spin_limit, unshare};
-use crate::control::Request;
-use crate::{Ending, HostId, Report};
+use crate::{Ending, Report};
 
 const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/network.py");
 const SPIN_LIMIT_MS: u64 = 20_000;

@@ -6,11 +6,11 @@ use std::path::Path;
 
 use rashomon_binary::log_line_kind;
 use rashomon_command::masked;
+use rashomon_control::{Overrun, Resource};
 use rashomon_core::count;
 use rashomon_crash::Severity;
 use rashomon_history::shortened;
 use rashomon_plan::{CheckResult, Observations, Plan};
-use rashomon_supervisor::{Overrun, Resource};
 use rashomon_verdict::describe::bytes;
 use rashomon_verdict::{KnownKind, Signature, printable};
 

@@ -9,8 +9,8 @@ mod real_time;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use rashomon_control::{Budget, Control, Overrun, Pressure, Reading, Resource};
 use rashomon_plan::{Environment, Plan};
-use rashomon_supervisor::{Budget, Control, Overrun, Pressure, Reading, Resource};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 

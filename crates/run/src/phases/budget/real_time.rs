@@ -6,10 +6,11 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use rashomon_control::{Budget, Overrun, Pressure, Reading, Resource};
 use rashomon_core::NodeId;
 use rashomon_plan::Plan;
 use rashomon_sandbox::{MountNamespace, Processes};
-use rashomon_supervisor::{Budget, NodeMeter, Overrun, Pressure, Reading, Resource, memory_of};
+use rashomon_supervisor::{NodeMeter, memory_of};
 
 use crate::environment::RunningCluster;
 

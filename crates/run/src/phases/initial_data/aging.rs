@@ -4,10 +4,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use rashomon_control::Control;
 use rashomon_core::Rng;
 use rashomon_history::{Call, ErrorCode, Key, Outcome, Value, shortened};
 use rashomon_plan::{InitialData, Plan, max_value_bytes};
-use rashomon_supervisor::Control;
 use rashomon_workloads::DELETE;
 use tokio::time::{Instant, sleep};
 

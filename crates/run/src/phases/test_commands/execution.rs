@@ -9,10 +9,10 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use rashomon_command::{Guard, ObservedChild, Peer, masked};
+use rashomon_control::{Control, Responses};
 use rashomon_core::{NodeId, Time};
 use rashomon_history::shortened;
 use rashomon_plan::TestCommand;
-use rashomon_supervisor::{Control, Responses};
 use tokio::time::{Instant, sleep};
 
 use super::report::TestReport;

@@ -1,9 +1,9 @@
 //! Why a test command has failed. A fault excuses a missing response, but no wrong one.
 
+use rashomon_control::Responses;
 use rashomon_core::counted;
 use rashomon_crash::{Crash, mentions_io_error, mentions_timeout, normalize, quotes_io_error};
 use rashomon_description::EXIT_CODES_OF_IO;
-use rashomon_supervisor::Responses;
 
 use super::execution::{Ending, Execution};
 

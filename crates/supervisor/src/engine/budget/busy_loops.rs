@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use nix::libc;
 use nix::unistd::Pid;
+use rashomon_control::{HostId, Pressure, Resource};
 use rashomon_core::Time;
 
 use crate::engine::Supervisor;
 use crate::engine::calls::{Call, FileId, is_recorded, nr};
 use crate::engine::clock::after;
 use crate::engine::scheduler::CALLS_PER_TURN;
-use crate::{HostId, Pressure, Resource};
 
 /// A node has rested if no thread has used up a turn for this long. It is above the longest pause between two turns.
 const REST: Duration = Duration::from_millis(200);

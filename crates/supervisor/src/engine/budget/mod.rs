@@ -1,4 +1,4 @@
-//! Enforces the [`Budget`](crate::Budget) of a run.
+//! Enforces the [`Budget`](rashomon_control::Budget) of a run.
 //!
 //! Nodes are measured at fixed steps, so each repetition reaches a limit at the same point. The first process learns of it, and
 //! ends the run in order. Until then, measuring changes nothing in the run.
@@ -9,13 +9,14 @@ use std::time::{Duration, Instant};
 
 use nix::libc;
 use nix::unistd::Pid;
+use rashomon_control::{HostId, Overrun, Pressure, Reading, Resource};
 use rashomon_core::{NodeId, Time};
 use rashomon_tracee::{CallStack, StackReader};
 
 use super::Supervisor;
 use super::calls::nr;
 use super::clock::after;
-use crate::{Ending, HostId, NodeMeter, Options, Overrun, Pressure, Reading, Resource, memory_of};
+use crate::{Ending, NodeMeter, Options, memory_of};
 pub(super) use busy_loops::BusyLoop;
 
 /// The memory of a process is read after this many of its steps, or at its first step after this time.
@@ -172,7 +173,7 @@ impl Supervisor {
         true
     }
 
-    /// See [`Control::set_faults`](crate::Control::set_faults).
+    /// See [`Control::set_faults`](rashomon_control::Control::set_faults).
     pub(super) fn set_faults(&mut self, are_active: bool) {
         let is_start = self.spending.has_faults.replace(are_active).is_none();
         for host in self.node_hosts() {
@@ -183,7 +184,7 @@ impl Supervisor {
         }
     }
 
-    /// See [`Control::readings`](crate::Control::readings).
+    /// See [`Control::readings`](rashomon_control::Control::readings).
     pub(super) fn readings(&mut self) -> Vec<Reading> {
         let mut readings = Vec::new();
         for host in self.node_hosts() {

@@ -4,10 +4,10 @@ use std::mem::offset_of;
 
 use nix::errno::Errno;
 use nix::libc::{self, clockid_t, timeval, timex};
+use rashomon_control::HostId;
 
 use super::time_structs::TimeStruct;
 use super::{Action, Call, Handled, Ptr, Supervisor};
-use crate::HostId;
 use crate::engine::clock::{NS_PER_US, TICK};
 
 /// The error that a correct clock reports.

@@ -1,6 +1,7 @@
 //! Replaces the content of the files in `/dev` and `/proc` that differ between runs. See proc(5).
 
 use nix::libc;
+use rashomon_control::HostId;
 use rashomon_tracee::procfs::{self, STATE_FIELD};
 use rustix::fs::SeekFrom;
 
@@ -8,7 +9,6 @@ use super::descriptors::path_of;
 use super::kernel_settings::kernel_setting;
 use super::machine::{FREE_MEMORY_BYTES, TOTAL_MEMORY_BYTES};
 use super::{Action, Call, File, Handled, Supervisor, errno_of};
-use crate::HostId;
 use crate::engine::memory::{Buffers, MAX_BYTES, PAGE_BYTES};
 use crate::isolation::core_list;
 

@@ -8,11 +8,11 @@ use std::path::Path;
 
 use nix::libc::{self, dev_t};
 use nix::time::ClockId;
+use rashomon_control::HostId;
 use rashomon_core::Time;
 use rustix::fs::Stat;
 
 use super::descriptors::FileId;
-use crate::HostId;
 use crate::engine::clock::NS_PER_SECOND;
 
 /// The device number that programs see for the disk of the first host.

@@ -58,13 +58,14 @@ use std::rc::Rc;
 use nix::errno::Errno;
 use nix::poll::PollFlags;
 use nix::unistd::Pid;
+use rashomon_control::HostId;
 use rashomon_core::Time;
 use rashomon_tracee::Registers;
 
 use super::Supervisor;
 use super::memory::{Memory, Ptr};
 use super::recorder::EventId;
-use crate::{Ending, HostId};
+use crate::Ending;
 pub(super) use async_io::Completions;
 pub(super) use cores::CoreSet;
 pub(super) use descriptor_cache::DescriptorCache;

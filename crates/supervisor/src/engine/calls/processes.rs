@@ -4,9 +4,9 @@ use std::os::fd::RawFd;
 use std::os::unix::fs::MetadataExt;
 
 use nix::libc::{self, rusage, siginfo_t};
+use rashomon_control::HostId;
 
 use super::{Action, Call, Handled, OnSignal, Ptr, Supervisor, Wait, nr};
-use crate::HostId;
 use crate::engine::clock::SCRATCH;
 use crate::engine::host::Host;
 use crate::sys::Plain;

@@ -7,11 +7,11 @@ use std::os::fd::RawFd;
 use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{S_IFREG, clone_args};
+use rashomon_control::HostId;
 use rashomon_core::RejectedCall;
 use rashomon_disk::{unsupported_attribute, unsupported_transfer};
 
 use super::{Action, Call, Handled, Supervisor, name, nr, raw_error};
-use crate::HostId;
 use crate::engine::memory::Ptr;
 
 /// The numbers of the calls of recent kernels, most of which the table lacks. Later kernels continue in this range.

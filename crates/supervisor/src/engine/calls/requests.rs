@@ -1,4 +1,4 @@
-//! What the supervisor does for [`Control`](crate::Control).
+//! What the supervisor does for [`Control`](rashomon_control::Control).
 
 use std::fs::File;
 use std::io;
@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
+use rashomon_control::{Breakpoint, DiskRequest, HostId, HostStatus, Request};
 use rashomon_core::Time;
 use rashomon_disk::Disk;
 use rashomon_disk::model::Loss;
@@ -15,11 +16,10 @@ use rashomon_node_files::{Layer, NodeFiles, NodeMounts, RunPaths};
 use serde::Serialize;
 
 use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait};
-use crate::control::Request;
 use crate::engine::budget::HostSpending;
 use crate::engine::file_operations::AwaitedOperations;
 use crate::engine::host::Host;
-use crate::{Breakpoint, DiskRequest, HostId, HostStatus, sys};
+use crate::sys;
 
 /// The descriptors for the namespaces of hosts start here, far above the inherited ones.
 const NAMESPACE_DESCRIPTORS: i32 = 700;

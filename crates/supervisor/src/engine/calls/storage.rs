@@ -5,6 +5,7 @@ use std::os::fd::RawFd;
 use nix::Result;
 use nix::errno::Errno;
 use nix::libc;
+use rashomon_control::{Breakpoint, HostId};
 use rashomon_core::Time;
 use rashomon_disk::{Disk, unsupported_fallocate};
 use rustix::fs::{FallocateFlags, OFlags};
@@ -12,7 +13,6 @@ use rustix::fs::{FallocateFlags, OFlags};
 use super::{Action, Call, DONE, File, Handled, OnSignal, Supervisor, Wait, errno_of, nr, raw_error};
 use crate::engine::clock::after;
 use crate::engine::random::Purpose;
-use crate::{Breakpoint, HostId};
 
 /// The default mode of fallocate(2).
 const FALLOC_FL_ALLOCATE_RANGE: i32 = 0;

@@ -8,6 +8,7 @@ use nix::errno::Errno;
 use nix::libc::{self, iovec, msghdr, sockaddr};
 use nix::poll::PollFlags;
 use nix::sys::socket::MsgFlags;
+use rashomon_control::HostId;
 use rustix::fs::{OFlags, SeekFrom};
 
 use super::descriptors::NO_FLAGS;
@@ -16,7 +17,7 @@ use super::transfer::{CURRENT_OFFSET, Layout, Transfer};
 use super::{Action, Call, File, Handled, Ptr, Supervisor, errno_of};
 use crate::engine::memory::MAX_BYTES;
 use crate::engine::network::{DatagramOptions, Outgoing, Sent, SocketId};
-use crate::{HostId, sys};
+use crate::sys;
 
 /// What pwritev2(2) has beyond writev(2).
 #[derive(Clone, Copy)]

@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use nix::unistd::Pid;
 use rashomon_binary::{BuildId, CodeMap, Coverage, FileCoverage, IndexSet, Site};
 use rashomon_binary::{is_infrastructure_file, is_language_runtime, is_python};
+use rashomon_control::HostId;
 use rashomon_tracee::CodeMapping;
 
 use super::traps::FileVersion;
-use crate::HostId;
 use crate::engine::Supervisor;
 
 /// An index of [`Programs::files`]. It depends on whether coverage is measured, so it must not influence the run.

@@ -3,10 +3,10 @@
 //! The stack of an interpreter does not show which code makes a call. So a place is a call together with the one before it, and
 //! for files also the name without its digits.
 
+use rashomon_control::RunHash;
 use rashomon_core::HoldSites;
 
 use super::Preempter;
-use crate::RunHash;
 use crate::engine::calls::{Call, nr};
 use crate::engine::{Supervisor, call_name};
 

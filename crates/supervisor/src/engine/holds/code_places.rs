@@ -3,9 +3,8 @@
 use std::ops::Range;
 
 use rashomon_binary::{CodeMap, Site};
+use rashomon_control::RunHash;
 use rashomon_core::{HoldPlace, HoldSites};
-
-use crate::RunHash;
 
 pub(super) fn sites_of(map: &CodeMap, kind: HoldSites) -> &[Site] {
     match kind {

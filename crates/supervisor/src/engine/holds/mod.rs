@@ -9,11 +9,12 @@ mod code_places;
 mod preemption;
 
 use nix::unistd::Pid;
+use rashomon_control::HostId;
 use rashomon_core::Time;
 
 use super::Supervisor;
 use super::code::FileSite;
-use crate::{HeldThread, HoldCause, HostId};
+use crate::{HeldThread, HoldCause};
 use awaited::AwaitedHold;
 pub(super) use call_places::CallKind;
 use preemption::Preempter;

@@ -6,11 +6,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, SOL_IP, SOL_IPV6, SOL_SOCKET};
+use rashomon_control::HostId;
+use rashomon_control::subnet::NAME_SERVER;
 
 use super::packets::{Endpoint, Route};
 use super::{Network, Socket, SocketId};
-use crate::HostId;
-use crate::subnet::NAME_SERVER;
 
 /// The ports that Linux chooses from by default.
 const EPHEMERAL_PORTS: std::ops::Range<u16> = 32768..61000;

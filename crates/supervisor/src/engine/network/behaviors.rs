@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use rashomon_control::HostId;
 use rashomon_core::{KernelBehavior, KernelBehaviors, Rng};
 
 use super::buffers::MIN_SEND_BUFFER;
-use crate::{HostId, Options};
+use crate::Options;
 
 /// The data in a segment with timestamps: on a path with the smallest common MTU of 576 bytes, and on Ethernet.
 const SEGMENT_SIZES: [usize; 2] = [524, 1448];

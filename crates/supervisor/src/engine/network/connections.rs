@@ -5,11 +5,11 @@ use std::os::fd::BorrowedFd;
 
 use nix::Result;
 use nix::errno::Errno;
+use rashomon_control::HostId;
 
 use super::buffers::SendBuffer;
 use super::packets::{Endpoint, Payload, Route, Segment};
 use super::{Network, Socket, SocketId, State};
-use crate::HostId;
 
 impl Network {
     /// For TCP, it only starts to connect: the socket is writable when that is done.
@@ -110,7 +110,7 @@ impl Network {
         }
     }
 
-    /// See [`Control::forget_connections`](crate::Control::forget_connections).
+    /// See [`Control::forget_connections`](rashomon_control::Control::forget_connections).
     pub(in crate::engine) fn forget_connections(&mut self, host: HostId) {
         self.time_wait.remove_host(host);
         for socket in self.sockets.values_mut().filter(|socket| socket.host == host) {

@@ -4,11 +4,11 @@ use std::os::fd::BorrowedFd;
 
 use nix::Result;
 use nix::errno::Errno;
+use rashomon_control::HostId;
 
 use super::datagrams::MAX_IPV6_BYTES;
 use super::packets::{Packet, Payload, Segment};
 use super::{DatagramHeader, DatagramOptions, Network, Socket, SocketId, State};
-use crate::HostId;
 use crate::engine::clock::after;
 
 pub(in crate::engine) struct Outgoing<'a> {

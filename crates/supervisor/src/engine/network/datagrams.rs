@@ -6,12 +6,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, SOL_IP, SOL_IPV6};
+use rashomon_control::HostId;
 use rashomon_core::Time;
 
 use super::messages::MessageEnd;
 use super::packets::{Endpoint, Payload, Route};
 use super::{Network, Sent, Socket, SocketId};
-use crate::HostId;
 
 /// The largest packet without its headers.
 const MAX_IPV4_BYTES: usize = 65_507;

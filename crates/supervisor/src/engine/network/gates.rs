@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 
 use nix::errno::Errno;
+use rashomon_control::Link;
 use rashomon_core::Time;
 
 use super::packets::{Obstacle, Packet, Route};
 use super::{Network, SocketId};
-use crate::Link;
 
 impl Network {
-    /// See [`Control::close_gates`](crate::Control::close_gates).
+    /// See [`Control::close_gates`](rashomon_control::Control::close_gates).
     pub(in crate::engine) fn close_gates(&mut self, links: BTreeSet<Link>) {
         let before = std::mem::replace(&mut self.links.gated, links);
         // A packet whose gate is still closed is held again, and so confirms the new fault, too.
@@ -20,7 +20,7 @@ impl Network {
         }
     }
 
-    /// See [`Control::pass_message`](crate::Control::pass_message).
+    /// See [`Control::pass_message`](rashomon_control::Control::pass_message).
     pub(in crate::engine) fn pass_message(&mut self, links: &BTreeSet<Link>) -> bool {
         let oldest = self.held_flows(links).into_iter().min_by_key(|id| self.flows[id].packets[0].sent_at);
         let Some(id) = oldest else { return false };
@@ -34,7 +34,7 @@ impl Network {
         true
     }
 
-    /// See [`Control::drop_messages`](crate::Control::drop_messages).
+    /// See [`Control::drop_messages`](rashomon_control::Control::drop_messages).
     pub(in crate::engine) fn drop_messages(&mut self, links: &BTreeSet<Link>) {
         // These include datagrams, connection attempts, and the last data of closed sockets.
         for id in self.held_flows(links) {

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use rashomon_control::{Disturbance, Link, MessageCounts, RunHash};
 use rashomon_core::{Rng, Time};
-
-use crate::{Disturbance, Link, MessageCounts, RunHash};
 
 /// The seed chooses one of these networks.
 const MAX_LATENCIES_NS: [u64; 3] = [200_000, 1_000_000, SLOWEST_MAX_LATENCY_NS];
@@ -19,7 +18,7 @@ pub(in crate::engine) struct Links {
     pub(in crate::engine) cut: BTreeSet<Link>,
     pub(super) gated: BTreeSet<Link>,
     pub(in crate::engine) disturbances: BTreeMap<Link, Disturbance>,
-    /// See [`Control::connections`](crate::Control::connections).
+    /// See [`Control::connections`](rashomon_control::Control::connections).
     pub(in crate::engine) connections: BTreeSet<Link>,
     seed: u64,
     /// The longest latency without a fault.
@@ -53,7 +52,7 @@ impl Links {
         }
     }
 
-    /// See [`Control::affected_packets`](crate::Control::affected_packets).
+    /// See [`Control::affected_packets`](rashomon_control::Control::affected_packets).
     pub(in crate::engine) fn affected_packets(&self, links: &BTreeSet<Link>) -> (u64, u64) {
         let mut dropped = 0;
         let mut disturbed = 0;

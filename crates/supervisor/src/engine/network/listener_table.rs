@@ -2,8 +2,9 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
+use rashomon_control::HostId;
+
 use super::Network;
-use crate::HostId;
 
 const HEADER: &str = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode";
 /// The state `LISTEN`, empty queues, no timers, and the user root.

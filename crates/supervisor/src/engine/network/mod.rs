@@ -33,11 +33,12 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::poll::PollTimeout;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
+use rashomon_control::HostId;
+use rashomon_control::subnet::Subnet;
 use rashomon_core::Time;
 
 use super::recorder::Recorder;
-use crate::subnet::Subnet;
-use crate::{HostId, Options};
+use crate::Options;
 pub(super) use addresses::interface_index;
 use behaviors::Behaviors;
 pub(super) use data::{Outgoing, Received, Sent};

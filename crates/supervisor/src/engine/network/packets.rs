@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use rashomon_control::{Disturbance, HostId, Link};
 use rashomon_core::Time;
 
 use super::datagrams::Datagram;
@@ -10,7 +11,6 @@ use super::messages::MessageEnd;
 use super::timeouts::{MAX_RETRANSMISSION, MIN_RETRANSMISSION};
 use super::{Network, SocketId};
 use crate::engine::clock::after;
-use crate::{Disturbance, HostId, Link};
 
 const LOOPBACK_LATENCY: Duration = Duration::from_micros(10);
 

@@ -8,6 +8,7 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::poll::PollFlags;
 use nix::unistd::Pid;
+use rashomon_control::HostId;
 
 use super::buffers::SendBuffer;
 use super::listeners::AcceptQueue;
@@ -15,7 +16,6 @@ use super::messages::MessageEnd;
 use super::options::SocketOptions;
 use super::timeouts::SocketTimer;
 use super::{DatagramHeader, Doorbell};
-use crate::HostId;
 
 /// Numbers are never used again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

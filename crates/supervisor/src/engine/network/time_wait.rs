@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use rashomon_control::HostId;
 use rashomon_core::Time;
 
 use super::Socket;
-use crate::HostId;
 use crate::engine::clock::after;
 
 /// `TCP_TIMEWAIT_LEN` of Linux.

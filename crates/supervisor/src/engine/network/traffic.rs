@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use nix::unistd::Pid;
+use rashomon_control::subnet::NAME_SERVER;
+use rashomon_control::{Responses, Traffic};
 use rashomon_core::Time;
 
 use super::SocketId;
 use super::packets::{Payload, Route, Segment};
-use crate::subnet::NAME_SERVER;
-use crate::{Responses, Traffic};
 
 /// A program that closes a connection sooner has not waited for a response. It has said goodbye, as TLS and PostgreSQL clients do.
 const MIN_WAIT_US: u64 = 1000;

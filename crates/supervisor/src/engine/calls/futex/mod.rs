@@ -7,11 +7,11 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, timespec};
 use nix::unistd::Pid;
+use rashomon_control::HostId;
 use rashomon_core::Time;
 
 use super::time_structs::TimeStruct;
 use super::{Action, Call, DONE, Handled, OnSignal, Ptr, Supervisor, Wait};
-use crate::HostId;
 use crate::engine::memory::PAGE_BYTES;
 
 /// `FUTEX_BITSET_MATCH_ANY`.

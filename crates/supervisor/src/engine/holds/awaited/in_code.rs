@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use nix::unistd::Pid;
 use rashomon_binary::Site;
+use rashomon_control::HostId;
 use rashomon_core::HoldOptions;
 
 use super::{AwaitedHold, Search, State};
-use crate::HostId;
 use crate::engine::Supervisor;
 use crate::engine::code::{FileIndex, FileSite};
 use crate::engine::holds::code_places::{locate, name_hash, sites_at, sites_of};

@@ -13,13 +13,14 @@ use std::time::Duration;
 
 use nix::unistd::Pid;
 use rashomon_binary::Site;
+use rashomon_control::HostId;
 use rashomon_core::{HoldOptions, HoldSites, Rng, Time};
 
+use crate::HoldCause;
 use crate::engine::Supervisor;
 use crate::engine::clock::after;
 use crate::engine::code::{FileIndex, FileSite};
 use crate::engine::host::BREAKPOINT_PAUSE;
-use crate::{HoldCause, HostId};
 
 /// The candidates double after this time, in which a few requests arrive.
 const ROUND: Duration = Duration::from_millis(25);

@@ -13,14 +13,15 @@ use std::ops::RangeInclusive;
 
 use nix::unistd::Pid;
 use rashomon_binary::Site;
+use rashomon_control::HostId;
 use rashomon_core::{HoldPlace, HoldSites, Preemption, Rng, ThreadClass};
 
 use super::call_places::{CallPlace, MAX_CLOCK_READS};
 use super::code_places::locate;
+use crate::HoldCause;
 use crate::engine::Supervisor;
 use crate::engine::calls::Call;
 use crate::engine::code::{FileIndex, FileSite};
-use crate::{HoldCause, HostId};
 use pace::Pace;
 use sampler::{Sampler, Visit};
 

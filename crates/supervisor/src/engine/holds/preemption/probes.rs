@@ -2,6 +2,7 @@
 
 use nix::unistd::Pid;
 use rashomon_binary::Site;
+use rashomon_control::{HostId, RunHash};
 use rashomon_core::{HoldSites, Preemption};
 
 use super::python_locks::possible_lock_methods;
@@ -9,7 +10,6 @@ use super::{Place, Preempter};
 use crate::engine::Supervisor;
 use crate::engine::code::{FileSite, ProgramFile};
 use crate::engine::holds::code_places::{sites_at, sites_of};
-use crate::{HostId, RunHash};
 
 /// Each site that runs costs a stop, and each page with a site must be copied. So a larger file gets a random sample.
 const MAX_SITES_PER_FILE: usize = 40_000;

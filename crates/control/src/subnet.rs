@@ -37,7 +37,9 @@ pub fn mac_address(address: Ipv4Addr) -> String {
     mac_bytes(address).map(|byte| format!("{byte:02x}")).join(":")
 }
 
-pub(crate) fn mac_bytes(address: Ipv4Addr) -> [u8; 6] {
+/// The bytes of [`mac_address`].
+#[must_use]
+pub fn mac_bytes(address: Ipv4Addr) -> [u8; 6] {
     const LOCALLY_ADMINISTERED: u8 = 2;
     let [first, second, third, fourth] = address.octets();
     [LOCALLY_ADMINISTERED, 0, first, second, third, fourth]

@@ -1,12 +1,9 @@
 //! What a run may use. The supervisor enforces this in virtual time, and the controller in real time.
 
-mod usage;
-
 use rashomon_core::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::Control;
-pub use usage::{NodeMeter, memory_of};
 
 /// A wait beyond its deadline may take this many steps, which is about 10 s of processor time.
 const ALLOWED_STEPS: u64 = 400_000;

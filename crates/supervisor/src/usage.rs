@@ -6,12 +6,11 @@ use std::path::Path;
 
 use nix::libc;
 use nix::unistd::Pid;
+use rashomon_control::Resource;
 use rashomon_core::NodeId;
 use rashomon_node_files::mounts::path_of;
 use rashomon_tracee::procfs;
 use rustix::fs::{AtFlags, CWD, StatxFlags};
-
-use super::Resource;
 
 const LOG_FILE: &str = "node.log";
 /// The unit of `st_blocks`.

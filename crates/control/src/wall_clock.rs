@@ -51,7 +51,8 @@ impl WallClock {
     }
 
     /// How far the clock is ahead at this machine time.
-    pub(crate) fn ahead_at(self, machine_ns: i64) -> i64 {
+    #[must_use]
+    pub fn ahead_at(self, machine_ns: i64) -> i64 {
         let strobe_ns = if machine_ns & self.strobe_bit == 0 { 0 } else { self.strobe_ns };
         self.at(machine_ns).ahead_ns + strobe_ns
     }
