@@ -84,6 +84,7 @@ impl Clock {
 
 impl Supervisor {
     pub(super) fn set_time(&mut self, now: Time) {
+        assert!(now >= self.clock.now, "the clock goes back from {} to {now}", self.clock.now);
         let is_new_millisecond = self.clock.now.0 / NS_PER_MS != now.0 / NS_PER_MS;
         self.clock.now = now;
         self.network.now = now;

@@ -16,6 +16,7 @@ mod holds;
 mod host;
 mod instructions;
 mod interfaces;
+mod invariants;
 mod memory;
 mod network;
 mod new_program;
@@ -77,6 +78,9 @@ struct Supervisor {
     first: Pid,
     processes: BTreeMap<Pid, Process>,
     threads: BTreeMap<Pid, Thread>,
+    /// The thread that is running; `None` between two turns.
+    turn: Option<Pid>,
+    handled_events: u64,
     /// The threads by the time at which they run next.
     queue: BTreeSet<(Time, Pid)>,
     /// The threads that wait for files.
@@ -134,6 +138,9 @@ enum Event {
 ///
 /// # Errors
 /// This is not x86-64, ptrace or seccomp is forbidden, or the program can't be executed.
+///
+/// # Panics
+/// The supervisor has a bug that breaks one of its invariants. No report blames the programs for that.
 pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, SupervisorError> {
     if !cfg!(target_arch = "x86_64") {
         return Err(SupervisorError::context("use virtual time")(io::Error::other("it needs an x86-64 processor")));
@@ -171,6 +178,8 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         first,
         processes: BTreeMap::new(),
         threads: BTreeMap::new(),
+        turn: None,
+        handled_events: 0,
         queue: BTreeSet::new(),
         polling: BTreeSet::new(),
         paused: BTreeSet::new(),
@@ -212,9 +221,13 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
 
 impl Supervisor {
     fn handle_next_event(&mut self) {
+        self.count_event();
         self.refresh_rings();
         self.wake_pollers();
-        let Some((due_at, event)) = self.next_event() else { return self.end(Ending::Deadlock) };
+        let Some((due_at, event)) = self.next_event() else {
+            self.assert_no_thread_is_lost();
+            return self.end(Ending::Deadlock);
+        };
         // Reading the clock takes time, so the event may be overdue.
         let now = self.clock.now().max(due_at);
         if self.options.until.is_some_and(|until| self.has_passed(until, now)) {
@@ -227,7 +240,10 @@ impl Supervisor {
         match event {
             Event::Packet => self.network.deliver_next(),
             Event::Timer(owner, timer) => self.expire(owner, timer),
-            Event::Thread(thread) => self.run(thread),
+            Event::Thread(thread) => {
+                self.assert_is_due(thread, due_at);
+                self.run(thread);
+            }
         }
     }
 

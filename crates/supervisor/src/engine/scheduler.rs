@@ -30,7 +30,8 @@ impl Supervisor {
     /// Replaces the time at which a thread runs. [`Time::MAX`] removes it from the queue.
     pub(super) fn schedule(&mut self, id: Pid, at: Time) {
         let Some(thread) = self.threads.get_mut(&id) else { return };
-        self.queue.remove(&(thread.runs_at, id));
+        let was_queued = self.queue.remove(&(thread.runs_at, id));
+        assert_eq!(was_queued, thread.runs_at != Time::MAX, "thread {id} is missing from the queue");
         thread.runs_at = at;
         if at != Time::MAX {
             self.queue.insert((at, id));
@@ -97,8 +98,10 @@ impl Supervisor {
 
     /// Lets the thread try its call at this time.
     pub(super) fn postpone(&mut self, call: Box<Call>, until: Time) {
+        self.assert_has_turn(call.thread);
         self.schedule(call.thread, until);
         if let Some(thread) = self.threads.get_mut(&call.thread) {
+            assert!(thread.call.is_none(), "thread {} is in two system calls", call.thread);
             thread.call = Some(call);
         }
     }

@@ -106,10 +106,13 @@ impl Supervisor {
         let host = thread.host;
         self.paused.remove(&id);
         self.advance_holds(host, id);
+        assert_eq!(self.turn, None, "thread {id} gets a turn during that of another one");
+        self.turn = Some(id);
         let turn = match call {
             Some(call) if self.is_of_worker(&call) => self.run_worker(call),
             call => self.run_until_wait(id, call),
         };
+        self.turn = None;
         if turn.is_err() {
             self.handle_exits();
             // A thread that has ended in a way that the supervisor understands is gone now.
@@ -178,6 +181,7 @@ impl Supervisor {
                 Stop::Exec => {
                     self.replace_threads(id, process);
                     id = process;
+                    self.turn = Some(id);
                     self.prepare_program(process, host)?;
                 }
                 Stop::Clone => self.adopt_child(id, false)?,
@@ -210,6 +214,7 @@ impl Supervisor {
 
     /// Lets the thread execute its own code, with the clock of its host.
     fn run_until_stop(&mut self, id: Pid, signal: i32, watch: Watch) -> Result<Stop> {
+        self.assert_can_run(id);
         let thread = self.threads.get(&id).ok_or(Errno::ESRCH)?;
         self.clock.publish(self.wall_offset_ns(thread.host), thread.reads_left);
         self.traps.renew();

@@ -27,6 +27,7 @@ impl Supervisor {
         id: Pid,
         mut goes_on: impl FnMut(&NextInstruction) -> bool,
     ) -> Result<Option<Stop>> {
+        self.assert_can_run(id);
         let tracee = Tracee(id);
         // Linux would remove the handler of a blocked SIGTRAP.
         let signal_mask = tracee.signal_mask()?;

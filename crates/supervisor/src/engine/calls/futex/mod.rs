@@ -32,6 +32,12 @@ pub(in crate::engine) struct FutexWaiter {
     bits: u32,
 }
 
+impl FutexWaiter {
+    pub(in crate::engine) fn thread(&self) -> Pid {
+        self.thread
+    }
+}
+
 impl Futex {
     fn is_same(self, other: Self) -> bool {
         self.process == other.process && self.word == other.word
