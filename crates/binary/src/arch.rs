@@ -7,7 +7,7 @@ pub const BITNESS: u32 = 64;
 
 /// The bytes of the instruction `cpuid`.
 pub const CPUID: [u8; 2] = [0x0f, 0xa2];
-/// The linker fills the space between functions with `int3`.
+/// The linker of Go fills the space between functions with `int3`.
 pub(crate) const GO_PADDING: u8 = 0xcc;
 
 // The registers of a frame, as unwind tables number them.

@@ -1,8 +1,12 @@
-//! The machine code that the sandbox gives to other processes. It is empty on other processors than x86-64.
+//! The machine code that the sandbox gives to other processes. Its programs are empty on other processors than x86-64.
 
 use nix::libc::PATH_MAX;
 
 pub(crate) use code::{LINK_PROGRAM, WRONG_CLOCK};
+
+/// `jmp` with a distance of 32 bits.
+pub(crate) const JUMP: u8 = 0xe9;
+pub(crate) const JUMP_LENGTH: u64 = 5;
 
 const LINK_CODE_BYTES: usize = 256;
 /// In its file, [`LINK_PROGRAM`] is followed by the path of the link, and then by zeros.

@@ -7,9 +7,10 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use object::{Object, ObjectSegment, ObjectSymbol};
+use rashomon_tracee::CALL_INSTRUCTION;
 
 use super::{ClockError, WallClock};
-use crate::arch::WRONG_CLOCK;
+use crate::arch::{JUMP, JUMP_LENGTH, WRONG_CLOCK};
 
 /// [`WRONG_CLOCK`] has five numbers, an entry of eight bytes for each of these, and the code that they jump to.
 const FUNCTIONS: [&str; 3] = ["__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"];
@@ -84,7 +85,7 @@ impl Vdso {
         let offset =
             instruction.checked_sub(mapping.start + self.code_at).and_then(|offset| usize::try_from(offset).ok());
         let before = offset.and_then(|offset| WRONG_CLOCK.get(..offset));
-        mapping.contains(instruction) && !before.is_some_and(|before| before.ends_with(&SYSTEM_CALL))
+        mapping.contains(instruction) && !before.is_some_and(|before| before.ends_with(&CALL_INSTRUCTION))
     }
 
     /// The addresses and bytes to write into a process to set its clock.
@@ -105,9 +106,3 @@ impl Vdso {
         Ok([(mapping.start + self.code_at, code)].into_iter().chain(jumps).collect())
     }
 }
-
-/// `jmp` with a distance of 32 bits.
-const JUMP: u8 = 0xe9;
-const JUMP_LENGTH: u64 = 5;
-/// `syscall`.
-const SYSTEM_CALL: [u8; 2] = [0x0f, 0x05];
