@@ -11,7 +11,7 @@ use rashomon_testing::shifted_seed;
 use tempfile::TempDir;
 
 use crate::faults::scheduled;
-use crate::rashomon::{BINARY, Run, can_install, has, has_fuse, rashomon, split};
+use crate::rashomon::{BINARY, CommandOutput, Run, can_install, has, has_fuse, rashomon, split};
 use crate::unprivileged::OrdinaryUser;
 
 const SHORT_RUN: &str = "--clients 2 --time-limit 2s";
@@ -199,6 +199,30 @@ fn an_unsupported_system_call_makes_the_run_unknown() {
             run.output
         );
     }
+}
+
+/// A broken assertion also ends the supervisor without a report. All nodes die with it, which must not count as their crash.
+#[test]
+fn a_run_whose_supervisor_dies_is_an_error_and_not_a_finding() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3", "pgrep"]) {
+        return;
+    }
+    let (folder, server) = server_with("");
+    let mut command = rashomon(&["test", &server, "--simulate", "--nemesis", "none", "--time-limit", "600s"]);
+    command.args(["--seed", &shifted_seed(1).to_string(), "--out"]).arg(folder.path().join("results"));
+    let mut run = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+
+    let mut search = Command::new("pgrep");
+    search.args(["--parent", &run.id().to_string(), "--full", " supervise$"]);
+    while run.try_wait().unwrap().is_none() {
+        let found = search.output().unwrap().stdout;
+        if let Ok(supervisor) = String::from_utf8_lossy(&found).trim().parse() {
+            kill(Pid::from_raw(supervisor), Signal::SIGKILL).unwrap();
+            break;
+        }
+    }
+    let output = CommandOutput::from(run.wait_with_output().unwrap());
+    output.expect_error(255, &["the run has no verdict", "the supervisor failed"]);
 }
 
 #[test]
