@@ -35,6 +35,7 @@
 //! A second one, at least half a second later, kills everything. Nodes do not get the terminal's Ctrl-C.
 
 mod addresses;
+mod arch;
 mod clock;
 mod connections;
 mod container;
@@ -80,8 +81,8 @@ pub use packets::HostLink;
 pub use partitions::Links;
 pub use processes::{Processes, SignalError};
 pub use rashomon_command::NodeCommand;
-pub use rashomon_supervisor::subnet::NAME_SERVER;
-pub use rashomon_supervisor::{Breakpoint, Disturbance, OperationFilter, ReachedOperation, WallClock};
+pub use rashomon_control::subnet::NAME_SERVER;
+pub use rashomon_control::{Breakpoint, Disturbance, OperationFilter, ReachedOperation, WallClock};
 pub use sandbox::Sandbox;
 pub use subordinate::{SUBORDINATE_IDS_ADVICE, has_several_users};
 pub use virtual_time::is_in_virtual_time;

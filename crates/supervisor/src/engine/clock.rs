@@ -4,10 +4,11 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use rashomon_control::HostId;
 use rashomon_core::Time;
 
 use super::Supervisor;
-use crate::{HostId, sys};
+use crate::sys;
 
 pub(super) const NS_PER_US: u64 = 1000;
 const NS_PER_MS: u64 = 1_000_000;
@@ -83,6 +84,7 @@ impl Clock {
 
 impl Supervisor {
     pub(super) fn set_time(&mut self, now: Time) {
+        assert!(now >= self.clock.now, "the clock goes back from {} to {now}", self.clock.now);
         let is_new_millisecond = self.clock.now.0 / NS_PER_MS != now.0 / NS_PER_MS;
         self.clock.now = now;
         self.network.now = now;

@@ -16,10 +16,10 @@ mod holds;
 mod host;
 mod instructions;
 mod interfaces;
+mod invariants;
 mod memory;
 mod network;
 mod new_program;
-pub(crate) mod procfs;
 mod random;
 mod recorder;
 mod scheduler;
@@ -31,8 +31,6 @@ mod thread_stacks;
 mod threads;
 mod watchdog;
 
-pub use code::{CrashPlace, CrashSite, FatalTrap};
-
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::process::Command;
@@ -42,10 +40,12 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rashomon_command::OpenedFiles;
+use rashomon_control::Exit;
 use rashomon_core::Time;
+use rashomon_tracee::Rejections;
 
-use crate::sys::{self, CpuidResult};
-use crate::{Ending, Exit, HeldThread, Options, Rejections, Report, SupervisorError, Trace};
+use crate::arch::{Emulator, OwnTraps};
+use crate::{Ending, HeldThread, Options, Report, SupervisorError, Trace, sys};
 use budget::Spending;
 #[cfg(test)]
 pub(crate) use calls::EMULATED;
@@ -66,18 +66,21 @@ use watchdog::Watchdog;
 /// A run in progress. All threads but the one that runs are stopped by ptrace.
 struct Supervisor {
     options: Options,
-    traps: sys::OwnTraps,
+    traps: OwnTraps,
     watchdog: Watchdog,
     clock: Clock,
     random: Random,
     hosts: Vec<Host>,
     /// The files of clients and nodes, once the first process has asked for them.
-    layer: Option<crate::Layer>,
+    layer: Option<rashomon_node_files::Layer>,
     network: Network,
-    /// The process of the command. It may use [`Control`](crate::Control), and the run ends with it.
+    /// The process of the command. It may use [`Control`](rashomon_control::Control), and the run ends with it.
     first: Pid,
     processes: BTreeMap<Pid, Process>,
     threads: BTreeMap<Pid, Thread>,
+    /// The thread that is running; `None` between two turns.
+    turn: Option<Pid>,
+    handled_events: u64,
     /// The threads by the time at which they run next.
     queue: BTreeSet<(Time, Pid)>,
     /// The threads that wait for files.
@@ -98,8 +101,7 @@ struct Supervisor {
     exits: BTreeMap<Pid, VecDeque<Exit>>,
     /// Changes of other threads that the kernel reported during a wait, in an order that the seed does not determine.
     unhandled: BTreeMap<Pid, i32>,
-    /// The results of `cpuid` by its two inputs.
-    cpuid_cache: BTreeMap<(u32, u32), CpuidResult>,
+    emulator: Emulator,
     /// See [`Report::has_cpuid_faults`].
     has_cpuid_faults: bool,
     traps_by_file: TrapsByFile,
@@ -114,7 +116,7 @@ struct Supervisor {
     rejected: Rejections<Time>,
     trace: Trace,
     spending: Spending,
-    /// Whether the origin of the trace is final. A process that uses [`Control`](crate::Control) sets it later.
+    /// Whether the origin of the trace is final. A process that uses [`Control`](rashomon_control::Control) sets it later.
     is_clock_started: bool,
     ending: Option<Ending>,
 }
@@ -136,6 +138,9 @@ enum Event {
 ///
 /// # Errors
 /// This is not x86-64, ptrace or seccomp is forbidden, or the program can't be executed.
+///
+/// # Panics
+/// The supervisor has a bug that breaks one of its invariants. No report blames the programs for that.
 pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, SupervisorError> {
     if !cfg!(target_arch = "x86_64") {
         return Err(SupervisorError::context("use virtual time")(io::Error::other("it needs an x86-64 processor")));
@@ -148,7 +153,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
     // Otherwise another process would remove orphans, at times that the seed does not determine.
     nix::sys::prctl::set_child_subreaper(true).map_err(SupervisorError::context("adopt orphans"))?;
     let watchdog = Watchdog::start().map_err(SupervisorError::context("start a timer"))?;
-    let traps = sys::OwnTraps::new().map_err(SupervisorError::context("handle SIGSEGV"))?;
+    let traps = OwnTraps::new().map_err(SupervisorError::context("handle SIGSEGV"))?;
     let clock = Clock::new().map_err(SupervisorError::context("create shared memory"))?;
     let host = Host::create().map_err(SupervisorError::context("create a network namespace"))?;
     let network = Network::new(options).map_err(SupervisorError::context("create an epoll"))?;
@@ -173,6 +178,8 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         first,
         processes: BTreeMap::new(),
         threads: BTreeMap::new(),
+        turn: None,
+        handled_events: 0,
         queue: BTreeSet::new(),
         polling: BTreeSet::new(),
         paused: BTreeSet::new(),
@@ -185,7 +192,7 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
         metadata: VirtualMetadata::new(),
         exits: BTreeMap::new(),
         unhandled: BTreeMap::new(),
-        cpuid_cache: BTreeMap::new(),
+        emulator: Emulator::default(),
         has_cpuid_faults: true,
         traps_by_file: TrapsByFile::new(),
         programs: Programs::default(),
@@ -214,9 +221,13 @@ pub fn supervise(command: &mut Command, options: &Options) -> Result<Report, Sup
 
 impl Supervisor {
     fn handle_next_event(&mut self) {
+        self.count_event();
         self.refresh_rings();
         self.wake_pollers();
-        let Some((due_at, event)) = self.next_event() else { return self.end(Ending::Deadlock) };
+        let Some((due_at, event)) = self.next_event() else {
+            self.assert_no_thread_is_lost();
+            return self.end(Ending::Deadlock);
+        };
         // Reading the clock takes time, so the event may be overdue.
         let now = self.clock.now().max(due_at);
         if self.options.until.is_some_and(|until| self.has_passed(until, now)) {
@@ -229,7 +240,10 @@ impl Supervisor {
         match event {
             Event::Packet => self.network.deliver_next(),
             Event::Timer(owner, timer) => self.expire(owner, timer),
-            Event::Thread(thread) => self.run(thread),
+            Event::Thread(thread) => {
+                self.assert_is_due(thread, due_at);
+                self.run(thread);
+            }
         }
     }
 

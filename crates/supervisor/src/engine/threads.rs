@@ -8,17 +8,17 @@ use std::rc::Rc;
 use nix::Result;
 use nix::errno::Errno;
 use nix::unistd::Pid;
+use rashomon_control::{HostId, RunHash};
 use rashomon_core::Time;
+use rashomon_tracee::{CrashSite, FatalTrap, Origin, Tracee};
 
 use super::Supervisor;
 use super::budget::MemoryEstimate;
 use super::calls::{Call, CoreSet, Wait, errno_of};
-use super::code::{CrashSite, FatalTrap, LoadedCode, ProcessTraps};
+use super::code::{LoadedCode, ProcessTraps};
 use super::scheduler::CALLS_PER_TURN;
 use super::spin::SpinState;
 use super::stops::Watch;
-use crate::sys::Tracee;
-use crate::{HostId, Origin, RunHash};
 
 /// A process has the id of its first thread.
 pub(super) struct Process {

@@ -8,11 +8,11 @@ use std::path::Path;
 
 use nix::libc::{self, dev_t};
 use nix::time::ClockId;
+use rashomon_control::HostId;
 use rashomon_core::Time;
 use rustix::fs::Stat;
 
 use super::descriptors::FileId;
-use crate::HostId;
 use crate::engine::clock::NS_PER_SECOND;
 
 /// The device number that programs see for the disk of the first host.
@@ -187,7 +187,7 @@ impl VirtualMetadata {
     }
 }
 
-/// A real time shortly after now. The exact clock needs `rdtsc`, which [traps](crate::sys::OwnTraps).
+/// A real time shortly after now. The exact clock needs `rdtsc`, which [traps](crate::arch::OwnTraps).
 fn real_time_upper_bound() -> Timestamp {
     let seconds = ClockId::CLOCK_REALTIME_COARSE.now().map_or(0, |now| now.tv_sec());
     // One second rounds up, and the coarse clock may still be in the previous one.

@@ -7,11 +7,11 @@ use nix::Result;
 use nix::errno::Errno;
 use nix::libc::{self, timespec};
 use nix::unistd::Pid;
+use rashomon_control::HostId;
 use rashomon_core::Time;
 
 use super::time_structs::TimeStruct;
 use super::{Action, Call, DONE, Handled, OnSignal, Ptr, Supervisor, Wait};
-use crate::HostId;
 use crate::engine::memory::PAGE_BYTES;
 
 /// `FUTEX_BITSET_MATCH_ANY`.
@@ -30,6 +30,12 @@ pub(in crate::engine) struct FutexWaiter {
     futex: Futex,
     /// A wake-up must have one of these bits.
     bits: u32,
+}
+
+impl FutexWaiter {
+    pub(in crate::engine) fn thread(&self) -> Pid {
+        self.thread
+    }
 }
 
 impl Futex {
