@@ -23,7 +23,7 @@
 
 #[cfg(feature = "cli")]
 #[macro_use]
-extern crate rashomon_run;
+extern crate rashomon_report;
 
 // Only `main` uses it.
 #[cfg(feature = "cli")]

@@ -6,9 +6,9 @@ use anyhow::{Context, Result, bail};
 use rashomon_plan::{Plan, RegressionTest, TestOptions};
 use rashomon_run::args::RunArgs;
 use rashomon_run::process::ChildRuns;
-use rashomon_run::results::RunFolder;
 use rashomon_run::{Backend, Location, RunRequest, embedded_backend};
 use rashomon_search::{Finding, Limits, RandomSearch, random_plan, run_strategy};
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::{Verdict, VerdictFile};
 
 use crate::systems;

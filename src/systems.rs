@@ -9,7 +9,7 @@ use rashomon_description::{BuiltInFolder, Catalog, DescriptionError};
 use rashomon_driver::health_probe;
 use rashomon_driver::node::{CLIENT_PORT, resource_command};
 use rashomon_plan::{SystemRef, similar, split_version};
-use rashomon_run::Systems;
+use rashomon_store::Systems;
 use serde_json::Value;
 
 /// The real systems that are built in, and the protocols that a TOML file can name.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use clap::Args;
 use rashomon_plan::parse_duration;
+use rashomon_store::results::{Cleaning, Retention};
 use rashomon_verdict::describe::{bytes, counted};
 
 use crate::cli::Failure;
-use rashomon_run::results::{Cleaning, Retention};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -15,9 +15,9 @@ use rashomon_report::{comparison_page, comparison_table};
 use rashomon_run::ChildProcess;
 use rashomon_run::args::{Length, Millis, RunArgs};
 use rashomon_run::process::ChildRuns;
-use rashomon_run::results::saved_runs::SavedRuns;
-use rashomon_run::results::{check_page, write_page};
 use rashomon_search::{Comparison, Limits, RunRecord, RunStatus, compared_plan, comparison_verdict, run_strategy};
+use rashomon_store::results::saved_runs::SavedRuns;
+use rashomon_store::results::{check_page, write_page};
 
 use crate::cli::given_options::GivenOptions;
 use crate::cli::{Failure, exit, install};

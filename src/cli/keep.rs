@@ -11,13 +11,13 @@ use clap::Args;
 use rashomon_campaign::elapsed;
 use rashomon_command::masked;
 use rashomon_plan::{Plan, Rate, quote};
-use rashomon_run::plan_file::PlanFile;
-use rashomon_run::regression_file::default_path;
-use rashomon_run::results::RunFolder;
 use rashomon_run::{Backend, prepared_backend};
 use rashomon_search::VariationOptions;
 use rashomon_search::keep::{KeepEvent, Keeper, Kept};
 use rashomon_search::shrink::{CUT_SHORT_MARKER, SHRUNK_SUFFIX, shrink};
+use rashomon_store::plan_file::PlanFile;
+use rashomon_store::regression_file::default_path;
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::describe::counted;
 use rashomon_verdict::{Gap, GoalId, PropertyKind, Signature, VerdictFile, printable, printable_lines};
 

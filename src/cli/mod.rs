@@ -148,7 +148,7 @@ pub fn main() -> ExitCode {
             rashomon_run::virtual_time::control(&crate::BuiltInSystems).map_err(Failure::Internal)
         }
         Command::MaskSecrets { folder } => {
-            rashomon_run::results::mask_killed_run(&folder);
+            rashomon_run::process::mask_killed_run(&folder);
             Ok(ExitCode::SUCCESS)
         }
         Command::Probe => rashomon_run::probe_for_parent().map_err(Failure::Internal),

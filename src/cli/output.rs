@@ -7,12 +7,12 @@ use std::process::ExitCode;
 use clap::Args;
 use rashomon_plan::PlayedRound;
 use rashomon_report::{TerminalOptions, terminal_summary};
+use rashomon_store::results::{RunFolder, read_rounds};
 use rashomon_verdict::{Verdict, VerdictFile};
 use serde::Serialize;
 
 use crate::cli::{Failure, exit};
 use rashomon_run::CheckedRun;
-use rashomon_run::results::{RunFolder, read_rounds};
 
 /// The minimum and the maximum width of printed text.
 const COLUMNS: std::ops::RangeInclusive<usize> = 40..=100;

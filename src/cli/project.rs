@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use anyhow::{Result, anyhow, bail};
 use rashomon_campaign::{FileSource, Source};
 use rashomon_run::args::RunArgs;
-use rashomon_run::project::{self, FILE};
+use rashomon_store::project::{self, FILE};
 
 use crate::BuiltInSystems;
 use crate::cli::test::TestArgs;

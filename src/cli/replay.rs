@@ -8,12 +8,12 @@ use anyhow::anyhow;
 use clap::Args;
 use rashomon_core::Time;
 use rashomon_plan::Plan;
-use rashomon_run::plan_file::PlanFile;
-use rashomon_run::results::{RunFolder, first_different_line, read_events};
 use rashomon_run::{
     Capabilities, CheckedRun, Location, Reference, RunOutcome, RunRequest, prepared_backend, with_new_keys,
 };
 use rashomon_search::Tries;
+use rashomon_store::plan_file::PlanFile;
+use rashomon_store::results::{RunFolder, first_different_line, read_events};
 
 use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::given_options::GivenOptions;

@@ -15,7 +15,7 @@ use rashomon_events::{Event, Events, Kind};
 use rashomon_history::{History, history_file, read_history};
 use rashomon_plan::parse_duration;
 use rashomon_report::{TerminalOptions, export, terminal_summary, terminal_trail};
-use rashomon_run::results::{read_events, read_rounds, read_verdict};
+use rashomon_store::results::{read_events, read_rounds, read_verdict};
 use rashomon_trail::{Tracer, events_of};
 use rashomon_verdict::{printable, printable_lines};
 

@@ -5,12 +5,12 @@ use std::process::ExitCode;
 use clap::Args;
 use rashomon_campaign::ShrunkRun;
 use rashomon_report::{TerminalOptions, terminal_summary};
-use rashomon_run::results::{RunFolder, read_rounds};
 use rashomon_run::{RunOutcome, prepared_backend};
 use rashomon_search::shrink::{
     Confirmation, FINAL_TRIES, SHRUNK_SUFFIX, ShrinkEvent, Shrunk, Size, find_causes, shrink,
 };
 use rashomon_search::{Rate, TryResult, VariationOptions};
+use rashomon_store::results::{RunFolder, read_rounds};
 use rashomon_verdict::describe::clip;
 use rashomon_verdict::{VerdictFile, printable};
 

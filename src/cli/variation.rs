@@ -6,9 +6,9 @@ use std::time::Duration;
 use clap::Args;
 use rashomon_plan::{Plan, parse_duration};
 use rashomon_run::Capabilities;
-use rashomon_run::plan_file::PlanFile;
-use rashomon_run::results::RunFolder;
 use rashomon_search::{VariationError, VariationOptions};
+use rashomon_store::plan_file::PlanFile;
+use rashomon_store::results::RunFolder;
 
 use crate::cli::Failure;
 use crate::cli::foreign_commands::confirm_plan;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hyper::StatusCode;
 use hyper::header::CONTENT_SECURITY_POLICY;
 use rashomon_report::comparison_page;
+use rashomon_store::results::saved_runs::SavedRuns;
 
 use super::files::REPORT_POLICY;
 use super::index::RunIndex;
@@ -13,7 +14,6 @@ use super::links::{link, relative, run_folder};
 use super::page::Problem;
 use super::query::Query;
 use super::response::{HTML, Response, text, with};
-use rashomon_run::results::saved_runs::SavedRuns;
 
 /// All histories are in memory at the same time.
 const MAX_RUNS: usize = 10;

@@ -7,13 +7,13 @@ use std::process::Stdio;
 
 use hyper::StatusCode;
 use hyper::header::{CONTENT_DISPOSITION, CONTENT_ENCODING, CONTENT_SECURITY_POLICY};
+use rashomon_store::results::no_links;
 use tokio::process::Command;
 
 use super::index::RunIndex;
 use super::links::{resolve, run_folder};
 use super::page::Problem;
 use super::response::{HTML, Response, content, with};
-use rashomon_run::results::no_links;
 
 /// Reports have scripts. In a sandbox without an origin they can't read cookies, and they may not load anything.
 pub(super) const REPORT_POLICY: &str = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; \

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use rashomon_store::results::{FoundResults, FoundRun, RunState};
 use tokio::time::timeout;
 
 use super::links::relative;
 use super::pages::ListedPage;
-use rashomon_run::results::{FoundResults, FoundRun, RunState};
 
 /// How long a request waits for runs that were not read yet.
 const REFRESH_TIMEOUT: Duration = Duration::from_millis(300);

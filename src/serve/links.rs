@@ -3,10 +3,10 @@
 use std::path::{Component, Path, PathBuf};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use rashomon_store::results::no_links;
 
 use super::index::{ListedRun, RunIndex};
 use super::page::Problem;
-use rashomon_run::results::no_links;
 
 const ENCODED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~').remove(b'/');
 

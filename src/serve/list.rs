@@ -5,6 +5,7 @@ use std::sync::Arc;
 use hyper::header::REFRESH;
 use maud::{Markup, html};
 use rashomon_report::verdict_class;
+use rashomon_store::results::FoundRun;
 use rashomon_verdict::Verdict;
 use rashomon_verdict::describe::{clip, counted};
 
@@ -15,7 +16,6 @@ use super::page::page;
 use super::pages::pages;
 use super::query::{COLUMNS, Column, Query, verdict};
 use super::response::{Response, with};
-use rashomon_run::results::FoundRun;
 
 const RUNS_PER_PAGE: usize = 100;
 /// The settings in a row, unless more were changed.

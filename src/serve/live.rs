@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use futures_util::stream;
 use maud::html;
+use rashomon_store::results::FoundRun;
 
 use super::index::RunIndex;
 use super::links::{link, run_folder};
 use super::page::{Problem, page};
 use super::progress::RunWatcher;
 use super::response::{self, Response};
-use rashomon_run::results::FoundRun;
 
 /// The time between two events.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -8,11 +8,11 @@ use maud::{Markup, html};
 use rashomon_campaign::{Stopped, Summary};
 use rashomon_report::verdict_class;
 use rashomon_search::FindingId;
+use rashomon_store::results::no_links;
 use rashomon_verdict::describe::clip;
 
 use super::findings::ListedFinding;
 use super::links::link;
-use rashomon_run::results::no_links;
 
 /// Older reports are shown after a click.
 const SHOWN: usize = 5;

@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use rashomon_run::VerdictSoFar;
-use rashomon_run::results::{RunState, no_links};
+use rashomon_store::results::{RunState, no_links};
 use serde::Serialize;
 
 use super::activity::RecentActivity;

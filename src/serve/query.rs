@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rashomon_campaign::CAMPAIGNS_FOLDER;
+use rashomon_store::results::{FoundRun, RunState};
 
 use super::index::ListedRun;
 use super::links::encode;
-use rashomon_run::results::{FoundRun, RunState};
 
 /// A property by which runs are sorted and searched.
 pub(super) struct Column {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rashomon_history::segments::{self, SegmentReader};
-use rashomon_run::results::{FoundRun, RunState, no_links};
+use rashomon_store::results::{FoundRun, RunState, no_links};
 use rashomon_stream::{Source, Tail};
 
 use super::activity::Activity;

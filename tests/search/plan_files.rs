@@ -5,8 +5,8 @@ use std::path::Path;
 
 use rashomon::search::{Rate, random_plan};
 use rashomon::{Plan, TestOptions};
-use rashomon_run::plan_file::PlanFile;
-use rashomon_run::regression_file::{KeptFailure, Overrides, parse};
+use rashomon_store::plan_file::PlanFile;
+use rashomon_store::regression_file::{KeptFailure, Overrides, parse};
 use rashomon_verdict::{Failure, Signature};
 
 const PLAN: &str = r#"{
@@ -153,7 +153,7 @@ fn each_random_plan_can_be_saved_as_a_regression_test() {
 fn a_plan_of_a_built_in_system_can_not_make_a_test_name_a_file() {
     let mut saved = rashomon::find_system("redis").unwrap().saved();
     saved["named"] = "../evil.toml".into();
-    let system = rashomon_run::Systems::restore(&rashomon::BuiltInSystems, &saved).unwrap();
+    let system = rashomon_store::Systems::restore(&rashomon::BuiltInSystems, &saved).unwrap();
     let plan = TestOptions::new(system).plan(1).unwrap();
     let failure = Failure::new(Signature::new("crash"), String::new());
     let kept = KeptFailure { failure: &failure, plan: &plan, original: &plan, reproduced: Rate::default() };

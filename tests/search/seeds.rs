@@ -4,10 +4,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rashomon_store::plan_file::PlanFile;
 use serde::Deserialize;
 
 use rashomon_plan::Plan;
-use rashomon_run::plan_file::PlanFile;
 
 use crate::simulation::{Violation, simulate};
 

@@ -4,9 +4,9 @@ use rashomon::find_system;
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{Plan, TestOptions};
 use rashomon_run::process::ChildRuns;
-use rashomon_run::results::RunFolder;
 use rashomon_run::{Reference, backend};
 use rashomon_search::{Tries, random_plan};
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::Verdict;
 
 use crate::simulation::simulate;

@@ -4,8 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use rashomon_plan::Environment;
-use rashomon_run::Systems;
 use rashomon_search::random_plan;
+use rashomon_store::Systems;
 
 use crate::{Combination, Problem, is_file};
 

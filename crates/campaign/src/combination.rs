@@ -5,8 +5,8 @@ use std::fmt;
 use std::path::PathBuf;
 
 use rashomon_plan::{Rate, quote};
-use rashomon_run::FileNames;
 use rashomon_search::FindingId;
+use rashomon_store::FileNames;
 use rashomon_verdict::Signature;
 use serde::{Deserialize, Serialize};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rashomon_run::LoadedFiles;
 use rashomon_search::{FaultSets, Finding, KnownFindings};
+use rashomon_store::LoadedFiles;
 use rashomon_verdict::{Failure, Signature};
 use serde::{Deserialize, Serialize};
 

@@ -14,7 +14,7 @@
 //! ```
 
 #[macro_use]
-extern crate rashomon_run;
+extern crate rashomon_report;
 
 mod check;
 mod code_coverage;

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use rashomon_run::project::is_project_file;
 use rashomon_search::KnownFindings;
+use rashomon_store::project::is_project_file;
 use serde::{Deserialize, Serialize};
 
 use crate::{Combination, Records, Shard};

@@ -3,8 +3,8 @@
 use std::ops::Deref;
 
 use rashomon_binary::Coverage;
-use rashomon_run::LoadedFiles;
 use rashomon_search::RunRecord;
+use rashomon_store::LoadedFiles;
 use serde::{Deserialize, Serialize};
 
 use crate::Combination;

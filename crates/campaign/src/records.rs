@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use rashomon_run::LoadedFiles;
 use rashomon_search::SearchSummary;
+use rashomon_store::LoadedFiles;
 use serde::{Deserialize, Serialize};
 
 use crate::code_coverage::CoverageOverTime;

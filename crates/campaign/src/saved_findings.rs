@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use rashomon_history::{history_file, read_history};
 use rashomon_report::Explanation;
-use rashomon_run::results::{no_links, read_verdict, write_json};
 use rashomon_search::FindingId;
+use rashomon_store::results::{no_links, read_verdict, write_json};
 use rashomon_verdict::{Failure, Signature};
 
 use crate::running::folder::{SUMMARY, all_campaigns_folder};

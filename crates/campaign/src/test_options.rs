@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use rashomon_plan::{TestOptions, split_version};
-use rashomon_run::Systems;
 use rashomon_run::args::RunArgs;
+use rashomon_store::Systems;
 
 use crate::{Combination, OptionValue, TestOption};
 

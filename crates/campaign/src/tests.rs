@@ -4,9 +4,9 @@ use crate::{
     CampaignFile, CampaignFinding, CampaignPlan, CampaignRun, Expectation, FailureHistory, Outcome, Records, RunStatus,
     Shard, ShrunkRun, Stopped, Summary, annotations, detect_shard, group_seed, junit, markdown,
 };
-use rashomon_run::FileContent;
 use rashomon_search::shrink::Causes;
 use rashomon_search::{KnownFinding, KnownFindings, RunRecord};
+use rashomon_store::FileContent;
 use rashomon_verdict::statistics::OutcomeCounts;
 use rashomon_verdict::{Failure, KnownKind, LostWrites, Signature};
 

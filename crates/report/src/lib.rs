@@ -16,6 +16,7 @@ pub mod export;
 mod html;
 mod page;
 pub mod palette;
+pub mod print;
 mod rounds;
 mod terminal;
 

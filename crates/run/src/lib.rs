@@ -20,13 +20,13 @@
 //! | `observers/`, `assertions/` | watch the servers |
 //! | `liveness/`, `replicas/` | tell slow nodes from those that hang or have lost data |
 //! | `budget/`, `long_run/` | limit what a run may cost |
-//! | `report/`, `loaded/`, `results/` | write and manage the files of a run |
+//! | `report/`, `loaded/` | collect what the files of a run say; `rashomon-store` manages them |
 
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 #![warn(clippy::too_many_lines)]
 
 #[macro_use]
-pub mod print;
+extern crate rashomon_report;
 
 pub mod args;
 mod assertions;
@@ -39,19 +39,13 @@ mod initial_data;
 mod liveness;
 mod loaded;
 mod long_run;
-mod moved_project;
 mod observers;
 mod phases;
-pub mod plan_file;
 mod prerequisites;
 pub mod process;
-pub mod project;
-pub mod regression_file;
 mod replicas;
 mod report;
-pub mod results;
 mod rounds;
-mod systems;
 mod test_commands;
 pub mod virtual_time;
 
@@ -61,10 +55,8 @@ pub use backend::{
 };
 pub use clients::{new_key_suffix, system_error, with_new_keys};
 pub use environment::SandboxInjector;
-pub use loaded::{FileContent, FileNames, LoadedFiles, LookupResult};
 pub use long_run::VerdictSoFar;
 pub use observers::progress::Progress;
 pub use prerequisites::{Availability, Prerequisite, exclude_unavailable_faults, probe_for_parent};
 pub use rashomon_supervisor::{HeldThread, HoldCause};
-pub use systems::Systems;
 pub use virtual_time::Reference;

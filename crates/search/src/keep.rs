@@ -10,8 +10,9 @@ use rashomon_nemesis::Event;
 use rashomon_nemesis::rounds::Delay;
 use rashomon_nemesis::rounds::{Round, RoundStep};
 use rashomon_plan::{ClockStart, FinalRead, Plan, PlayedRound, Rate, RegressionTest, StepIndex, VariationKind};
-use rashomon_run::regression_file::{KeptFailure, Overrides, parse};
-use rashomon_run::{Backend, RunError, RunOutcome, Systems};
+use rashomon_run::{Backend, RunError, RunOutcome};
+use rashomon_store::Systems;
+use rashomon_store::regression_file::{KeptFailure, Overrides, parse};
 use rashomon_verdict::{Failure, GoalId, KnownKind, Verdict, VerdictFile};
 
 use crate::random_plan::{variation, with_load_of};

@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use anyhow::Result;
 use rashomon_plan::Plan;
-use rashomon_run::results::{RunFolder, write_json};
 use rashomon_run::{Backend, CheckedRun, Keep, Location, Reference, RunRequest};
+use rashomon_store::results::{RunFolder, write_json};
 use rashomon_verdict::{Replay, Signature, Verdict, VerdictFile};
 use serde::Serialize;
 use serde_json::{Value, json};

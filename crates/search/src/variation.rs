@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use rashomon_core::Time;
-use rashomon_run::results::RunFolder;
 use rashomon_run::{Backend, Capabilities, CheckedRun, Location, RunError, RunRequest};
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::{Anomaly, Failure, Signature, Verdict, VerdictFile};
 
 use crate::Limits;

@@ -8,7 +8,7 @@ use rashomon_campaign::{
 };
 use rashomon_plan::list_faults;
 use rashomon_report::wrap;
-use rashomon_run::results::{read_rounds, read_verdict};
+use rashomon_store::results::{read_rounds, read_verdict};
 use rashomon_verdict::describe::{clip, counted};
 use rashomon_verdict::{printable, printable_lines};
 

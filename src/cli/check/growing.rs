@@ -11,9 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rashomon_history::segments::{self, SegmentReader};
+use rashomon_store::results::{FoundRun, RunState};
 use rashomon_stream::Tail;
-
-use rashomon_run::results::{FoundRun, RunState};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const BLOCK_BYTES: usize = 256 << 10;

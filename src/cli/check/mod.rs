@@ -23,6 +23,8 @@ use rashomon_description::provide_python_package;
 use rashomon_history as history;
 use rashomon_history::History;
 use rashomon_plan::{CheckResult, Plan};
+use rashomon_store::plan_file::PlanFile;
+use rashomon_store::results::write_page;
 use rashomon_verdict::{Statistics, Verdict, printable};
 use rashomon_workloads::{Checked, Model, ModelError, Parameters};
 
@@ -30,9 +32,7 @@ use crate::cli::foreign_commands::confirm_plan;
 use crate::cli::{Failure, exit};
 pub(crate) use args::CheckArgs;
 use page::page;
-use rashomon_run::plan_file::PlanFile;
 use rashomon_run::process::interrupt::on_interrupt_do;
-use rashomon_run::results::write_page;
 use result::{FileResult, Objection, check_result};
 use streaming::{Input, Reader};
 

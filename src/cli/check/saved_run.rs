@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use rashomon_run::results::{RunState, read_verdict};
+use rashomon_store::results::{RunState, read_verdict};
 use rashomon_verdict::{CheckerReport, GoalId, Untrusted, Verdict, VerdictFile};
 use rashomon_workloads::Model;
 

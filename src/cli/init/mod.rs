@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use rashomon_plan::quote;
-use rashomon_run::project;
+use rashomon_store::project;
 
 use super::Failure;
 use template::{Example, Template};

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use rashomon_core::NodeId;
-use rashomon_run::results::FoundResults;
+use rashomon_store::results::FoundResults;
 use rashomon_verdict::printable;
 
 /// Prints the wanted lines of the run in this folder, or of the runs that the search in it has kept. `names` are those in messages.

@@ -6,8 +6,8 @@ use std::path::Path;
 use rashomon::search::scenarios::{Gate, NodeChoice, Scenario};
 use rashomon::search::{Rate, compared_plan, random_plan, scenario_plan};
 use rashomon::{BuiltInSystems, FaultKind, Plan, TestOptions};
-use rashomon_run::plan_file;
-use rashomon_run::regression_file::{self, KeptFailure, Overrides};
+use rashomon_store::plan_file;
+use rashomon_store::regression_file::{self, KeptFailure, Overrides};
 use rashomon_verdict::{Failure, Signature};
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use std::fs;
 use rashomon::history::read_history;
 use rashomon::{BuiltInSystems, FinishedRun, VerdictFile};
 use rashomon_rules::RunVerdict;
-use rashomon_run::plan_file::PlanFile;
+use rashomon_store::plan_file::PlanFile;
 use rashomon_testing::shifted_seed;
 
 use crate::rashomon::{Run, has, has_fuse};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rashomon_plan::is_version;
-use rashomon_run::regression_file::is_regression_test;
+use rashomon_store::regression_file::is_regression_test;
 use toml::de::DeValue;
 
 use super::value::{Key, Options, Value, alternatives, implied, number, product, text, unknown_key};

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use rashomon_plan::parse_duration;
 use rashomon_run::args::RunArgs;
-use rashomon_run::project::is_project_file;
 use rashomon_search::KnownFindings;
+use rashomon_store::project::is_project_file;
 use toml::de::{DeTable, DeValue};
 
 use crate::Combination;

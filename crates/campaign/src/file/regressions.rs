@@ -4,8 +4,8 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path};
 
-use rashomon_run::project::REGRESSIONS;
-use rashomon_run::regression_file::is_regression_test;
+use rashomon_store::project::REGRESSIONS;
+use rashomon_store::regression_file::is_regression_test;
 use toml::de::DeValue;
 
 use super::block::{Entries, SYSTEM};

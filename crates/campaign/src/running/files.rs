@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use rashomon_run::results::{point_latest, write_file, write_json};
+use rashomon_store::results::{point_latest, write_file, write_json};
 use rashomon_verdict::Signature;
 
 use super::folder::{SUMMARY, campaigns_folder};

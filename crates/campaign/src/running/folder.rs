@@ -11,12 +11,11 @@ use crate::{CampaignPlan, CampaignRun, Records, RunStatus, Shard, Stopped};
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg, OFlag};
-use rashomon_run::plan_file::read_loaded;
 use rashomon_search::RunRecord;
+use rashomon_store::plan_file::read_loaded;
+use rashomon_store::results::{point_latest, read_verdict, unused_folder, write_bytes, write_json};
 use rashomon_verdict::Verdict;
 use serde::de::DeserializeOwned;
-
-use rashomon_run::results::{point_latest, read_verdict, unused_folder, write_bytes, write_json};
 
 /// The folder in the results that has all searches and campaigns.
 pub const CAMPAIGNS_FOLDER: &str = "campaigns";

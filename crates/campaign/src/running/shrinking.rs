@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use rashomon_plan::TestOptions;
-use rashomon_run::results::{RunFolder, read_verdict};
 use rashomon_run::{Capabilities, backend};
 use rashomon_search::shrink::{Confirmation, SHRUNK_SUFFIX, find_causes, shrink};
 use rashomon_search::{VariationOptions, random_plan};
+use rashomon_store::results::{RunFolder, read_verdict};
 
 use super::{Campaign, Files, Observer};
 use crate::{CampaignFinding, CampaignPlan, Records, ShrunkRun};

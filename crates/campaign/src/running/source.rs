@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use rashomon_plan::{Environment, TestOptions};
-use rashomon_run::Systems;
-use rashomon_run::project::is_project_file;
 use rashomon_search::{KnownFindings, random_plan};
+use rashomon_store::Systems;
+use rashomon_store::project::is_project_file;
 
 use crate::{CampaignFile, Combination, FileError, OptionValue, TestOption, check};
 

@@ -1,4 +1,4 @@
-//! The part of a version that is known before any run. The other part is what the runs [load](rashomon_run::LoadedFiles).
+//! The part of a version that is known before any run. The other part is what the runs [load](rashomon_store::LoadedFiles).
 //! Finished runs and their violations count as long as both stay the same.
 
 use std::collections::HashMap;
@@ -12,8 +12,8 @@ use anyhow::{Context, Result};
 use rashomon_command::tested_variables;
 use rashomon_plan::{Plan, split_version};
 use rashomon_run::process::{CapturedOutput, ChildRuns, command, receive_plan};
-use rashomon_run::{FileContent, FileNames, Systems};
 use rashomon_search::random_plan;
+use rashomon_store::{FileContent, FileNames, Systems};
 use serde_json::Value;
 
 use super::Content;

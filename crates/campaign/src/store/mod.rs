@@ -20,12 +20,12 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path as Name;
 use object_store::prefix::PrefixStore;
 use object_store::{Error, ObjectStore, ObjectStoreExt, PutMode};
+use rashomon_store::results::no_links;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 
 use crate::running::folder::{PLAN, RUNS, SUMMARY};
-use rashomon_run::results::no_links;
 
 /// How many objects are read at the same time.
 const CONCURRENT: usize = 32;

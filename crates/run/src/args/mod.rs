@@ -15,11 +15,11 @@ use anyhow::{Context, Result, anyhow, ensure};
 use rashomon_plan::{
     ClockStart, Environment, InitialData, LongRun, RegressionTest, RunBudget, Settings, SystemRef, TestOptions, similar,
 };
+use rashomon_store::Systems;
+use rashomon_store::regression_file::{self, Overrides};
 use rashomon_workloads::WorkloadRef;
 use serde::Deserialize;
 
-use crate::Systems;
-use crate::regression_file::{self, Overrides};
 use deserialize::{field_names, parsed, read_fields, repeated};
 pub use faults::FaultArgs;
 pub use hosts::HostArgs;

@@ -9,10 +9,10 @@ use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use rashomon_core::NodeId;
+use rashomon_store::results::no_links;
 use rustix::fs::{FallocateFlags, fallocate};
 
 use super::tally::{Tally, Writer};
-use crate::results::no_links;
 
 const MAX_FILE_BYTES: u64 = 32 << 20;
 const MAX_LINE_BYTES: u64 = 4 << 20;

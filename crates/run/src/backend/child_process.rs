@@ -8,6 +8,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail};
 use rashomon_binary::Coverage;
 use rashomon_plan::{Environment, Plan};
+use rashomon_store::Systems;
+use rashomon_store::plan_file::read_loaded;
+use rashomon_store::results::{RunFolder, UNMASKED_SECRETS, read_verdict};
 use rashomon_verdict::Verdict;
 use rashomon_verdict::describe::{clip, duration};
 
@@ -15,10 +18,9 @@ use super::{
     Backend, Capabilities, CheckedRun, Deadline, Foreground, Location, RunOutcome, RunRequest, run_in_foreground,
     time_until,
 };
-use crate::plan_file::read_loaded;
+use crate::process::LateMasking;
 use crate::process::{CapturedOutput, ChildRuns, command, program, receive_plan, with_input};
-use crate::results::{LateMasking, RunFolder, UNMASKED_SECRETS, read_verdict};
-use crate::{Progress, Systems, system_error, with_new_keys};
+use crate::{Progress, system_error, with_new_keys};
 
 /// How much of the messages of a child that has crashed is quoted, in characters.
 const MAX_MESSAGE_CHARS: usize = 1000;

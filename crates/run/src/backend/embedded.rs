@@ -18,8 +18,8 @@ use super::child_process::{ChildResult, print_result};
 use super::foreground::control;
 use super::{Backend, Capabilities, Location, RunOutcome, RunRequest, backend};
 use crate::clients::Stop;
+use crate::process::LateMasking;
 use crate::process::{ChildRuns, Restart, receive};
-use crate::results::LateMasking;
 use crate::virtual_time::control_plan;
 use crate::{Progress, system_error, with_new_keys};
 

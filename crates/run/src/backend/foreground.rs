@@ -8,8 +8,8 @@ use super::{CheckedRun, Deadline, Location, RunOutcome, RunRequest, backend, pre
 use crate::clients::Stop;
 use crate::phases::run_until;
 use crate::process::ChildRuns;
+use crate::process::LateMasking;
 use crate::process::interrupt::stop_on_interrupt;
-use crate::results::LateMasking;
 use crate::{Progress, system_error};
 
 /// The result of [`run_in_foreground`].

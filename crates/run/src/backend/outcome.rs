@@ -6,13 +6,14 @@ use anyhow::Result;
 use rashomon_binary::Coverage;
 use rashomon_core::Time;
 use rashomon_plan::{FinishedRun, Plan, PlayedRound};
+use rashomon_store::LoadedFiles;
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::{Verdict, VerdictFile};
 use serde::{Deserialize, Serialize};
 
 use super::{Backend, Deadline, Keep, RunRequest};
+use crate::HeldThread;
 use crate::phases::ObservedRun;
-use crate::results::RunFolder;
-use crate::{HeldThread, LoadedFiles};
 
 /// How a run has ended.
 pub enum RunOutcome {

@@ -9,10 +9,10 @@ use anyhow::{Context, Result};
 use rashomon_binary::Coverage;
 use rashomon_core::Time;
 use rashomon_plan::Plan;
+use rashomon_store::results::{RunFolder, no_links};
 use rashomon_verdict::{Signature, VerdictFile};
 
 use crate::Reference;
-use crate::results::{RunFolder, no_links};
 
 /// How long the processes of a killed run may take to disappear.
 const LEFTOVER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -2,11 +2,11 @@
 
 use anyhow::{Result, bail};
 use rashomon_plan::{Environment, Plan};
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::Verdict;
 
 use super::{Backend, Capabilities, CheckedRun, Keep, RunOutcome, RunRequest};
 use crate::process::{ChildRuns, program};
-use crate::results::RunFolder;
 use crate::virtual_time::{RunOptions, VirtualRun, simulate, simulate_and_rule_out_probes};
 use crate::{Availability, Prerequisite, system_error};
 

@@ -10,12 +10,12 @@ use rashomon_core::count;
 use rashomon_crash::Severity;
 use rashomon_history::shortened;
 use rashomon_plan::{CheckResult, Observations, Plan};
+use rashomon_store::results::{RunFolder, no_links};
 use rashomon_supervisor::{Overrun, Resource};
 use rashomon_verdict::describe::bytes;
 use rashomon_verdict::{KnownKind, Signature, printable};
 
 use crate::observers::log_times::START_MARK;
-use crate::results::{RunFolder, no_links};
 
 /// The most frequent line is taken from this end of the log.
 const END_BYTES: u64 = 1 << 20;

@@ -14,15 +14,13 @@ use rashomon_plan::{
     SharedState, SystemError, max_value_bytes,
 };
 use rashomon_sandbox::{MountNamespace, NetNamespace, client_address_for};
+use rashomon_store::results::CLIENT_LOG;
 use rashomon_workloads::WorkloadRef;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::clients::padded_values::{PaddedValues, Padding};
 use crate::clients::renamed_keys::RenamedKeys;
-
-/// The file beside the log of a node with the errors of its clients.
-pub(crate) const CLIENT_LOG: &str = "clients.log";
 
 /// The longest reason of an invalid response, in characters. It quotes the response.
 const REASON_CHARS: usize = 500;

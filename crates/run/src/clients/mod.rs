@@ -24,7 +24,7 @@ mod written_keys;
 pub(crate) use acknowledged::Acknowledged;
 pub use client::system_error;
 pub(crate) use client::{
-    CLIENT_LOG, ClientPauses, Nodes, RunClient, config_of_test, health_probes, invariants, is_invalid, node_name,
+    ClientPauses, Nodes, RunClient, config_of_test, health_probes, invariants, is_invalid, node_name,
 };
 pub(crate) use dispatcher::{Completion, Order};
 pub(crate) use final_results::hash_of_data;

@@ -9,9 +9,8 @@ use std::time::SystemTime;
 use nix::fcntl::OFlag;
 use rashomon_core::{Rng, count};
 use rashomon_nemesis::faults::disk::DamageKind;
+use rashomon_store::results::no_links;
 use wildmatch::WildMatch;
-
-use crate::results::no_links;
 
 /// A damaged file is kept in memory.
 const MAX_FILE_BYTES: u64 = 256 << 20;

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use rashomon_command::OpenedFiles;
 use rashomon_plan::Plan;
+use rashomon_store::loaded::is_python_cache;
 use rashomon_verdict::{Remark, printable};
 
 use super::shared_files::node_files;
-use crate::loaded::is_python_cache;
 
 const MAX_LISTED_FILES: usize = 3;
 

@@ -10,9 +10,8 @@ use rashomon_description::provide_python_package;
 use rashomon_install::Installer;
 use rashomon_plan::Plan;
 use rashomon_sandbox::{MountNamespace, Sandbox, is_in_virtual_time};
+use rashomon_store::FileNames;
 use rashomon_supervisor::{NodeFiles, RunPaths};
-
-use crate::loaded::FileNames;
 
 /// Keeps the writes of the run away from the machine, except for those to `nodes_folder` and the outputs. Returns the files of clients.
 pub(super) fn separate_files(sandbox: &Sandbox, plan: &Plan, nodes_folder: &Path) -> Result<MountNamespace> {

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 use rashomon_core::NodeId;
 use rashomon_plan::{DataReuse, Plan};
 use rashomon_sandbox::Inside;
+use rashomon_store::results::RunFolder;
 use serde::{Deserialize, Serialize};
 
 use crate::clients::Stop;
@@ -14,7 +15,6 @@ use crate::context::{POLL_INTERVAL, Run};
 use crate::environment::DataArchive;
 use crate::observers::progress::Progress;
 use crate::observers::server_checks;
-use crate::results::RunFolder;
 
 /// Asynchronous replicas get this time to catch up. After the restart, any of them may become the leader.
 pub(super) const SETTLE_TIME: Duration = Duration::from_secs(5);

@@ -14,6 +14,7 @@ use rashomon_core::Time;
 use rashomon_history::segments::SegmentReader;
 use rashomon_history::{History, Recorder, shortened};
 use rashomon_plan::{CheckResult, Streamed};
+use rashomon_store::results::RunFolder;
 use rashomon_stream::{Excerpt, Followed, Limits, Source, StreamCheck, Tail, follow};
 use rashomon_verdict::{Leadership, Verdict};
 use serde::{Deserialize, Serialize};
@@ -21,7 +22,6 @@ use tokio::sync::watch;
 
 use super::rule_check::RuleCheck;
 use crate::context::Run;
-use crate::results::RunFolder;
 
 const BLOCK_BYTES: u64 = 128 << 10;
 /// The file is overwritten in place, which also works on a full disk.

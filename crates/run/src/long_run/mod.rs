@@ -14,13 +14,13 @@ use anyhow::{Context, Result};
 use rashomon_core::{NodeId, Time};
 use rashomon_history::History;
 use rashomon_plan::Streamed;
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::statistics::Curve;
 use rashomon_verdict::{Leadership, Remark};
 use tokio::sync::watch;
 
 use crate::context::Run;
 use crate::observers::server_checks::Inspection;
-use crate::results::RunFolder;
 use live_check::LiveCheck;
 pub use live_check::VerdictSoFar;
 use resources::Resources;

@@ -5,9 +5,8 @@ use std::fs;
 
 use rashomon_core::{NodeId, Time};
 use rashomon_sandbox::Processes;
+use rashomon_store::results::{RunFolder, disk_usage};
 use rashomon_verdict::statistics::{Curve, Unit};
-
-use crate::results::{RunFolder, disk_usage};
 
 pub(super) struct Resources {
     folder: RunFolder,

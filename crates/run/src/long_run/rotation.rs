@@ -9,16 +9,16 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::clients::{CLIENT_LOG, Stop};
+use crate::clients::Stop;
 use rashomon_core::{NodeId, Time, counted};
 use rashomon_description::logs::scan;
 use rashomon_history::{Recorder, segments};
 use rashomon_plan::Plan;
+use rashomon_store::results::CLIENT_LOG;
+use rashomon_store::results::{RunFolder, archive, no_links};
 use rashomon_verdict::Remark;
 use rashomon_verdict::describe::bytes;
 use rustix::fs::{FallocateFlags, fallocate};
-
-use crate::results::{RunFolder, archive, no_links};
 
 const SEGMENT_BYTES: u64 = 64 << 20;
 const LOG_PART_BYTES: u64 = 16 << 20;

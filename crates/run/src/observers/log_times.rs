@@ -19,13 +19,12 @@ use rashomon_crash::Severity;
 use rashomon_events::{Action, Event, Events, FileCall, FileChange};
 use rashomon_history::{Recorder, shortened};
 use rashomon_report::is_alarming;
+use rashomon_store::results::no_links;
 use rashomon_verdict::{Anomaly, KnownKind, LogLine, OperationRecord};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde::{Deserialize, Serialize};
 use tokio::net::unix::pipe::Receiver;
 use tokio::task::JoinHandle;
-
-use crate::results::no_links;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The longest part of a line that is read, in bytes.

@@ -12,10 +12,10 @@ pub(crate) mod watch_nodes;
 pub(crate) mod working_nodes;
 
 use anyhow::{Context, Result};
+use rashomon_store::results::RunFolder;
 
 use crate::context::Run;
 use crate::long_run::Monitor;
-use crate::results::RunFolder;
 use invariants::Invariants;
 use server_checks::Inspection;
 

@@ -11,6 +11,7 @@ use rashomon_description::logs::{default_patterns, scan_with};
 use rashomon_history::{HistoryError, Recorder, shortened};
 use rashomon_plan::{CheckResult, NodeStatus, Plan, StoppedNode, Violation};
 use rashomon_sandbox::{RecordedEvent, UnexpectedExit, is_out_of_space};
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::{KnownKind, NodeEvent};
 use tokio::task::{JoinError, JoinHandle};
 
@@ -18,7 +19,6 @@ use super::log_times::{Logs, START_MARK};
 use super::signatures;
 use crate::context::Run;
 use crate::environment::RunningCluster;
-use crate::results::RunFolder;
 
 const DISK_FULL: &str = "No space left on device";
 /// The end of a log must fit into the summary on the terminal.

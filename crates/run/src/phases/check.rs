@@ -13,6 +13,8 @@ use rashomon_history::{History, HistoryError, parse_history, read_history};
 use rashomon_nemesis::QUIET_PERIOD;
 use rashomon_plan::{CheckResult, FinishedRun, Observations, Plan, StallExcuse};
 use rashomon_rules::RunVerdict;
+use rashomon_store::LoadedFiles;
+use rashomon_store::results::RunFolder;
 use rashomon_supervisor::Overrun;
 use rashomon_verdict::{Anomaly, Remark, Signature, VerdictFile};
 use serde::{Deserialize, Serialize};
@@ -20,12 +22,11 @@ use serde::{Deserialize, Serialize};
 use super::tear_down::StoppedRun;
 use crate::budget::add_overrun;
 use crate::environment::private_files_remark;
-use crate::loaded::{LoadedFiles, loaded_by};
+use crate::loaded::loaded_by;
 use crate::long_run::{LongRunResult, Monitor};
 use crate::observers::log_times::Logs;
 use crate::observers::server_checks;
 use crate::report::files;
-use crate::results::RunFolder;
 
 /// What a run has shown besides its history. In virtual time, this goes to another process: the time limits of checks mean nothing there.
 #[derive(Default, Serialize, Deserialize)]

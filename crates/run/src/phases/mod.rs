@@ -16,12 +16,12 @@ use jiff::Timestamp;
 use rashomon_command::{OpenedFiles, observe_children};
 use rashomon_plan::Plan;
 use rashomon_sandbox::Inside;
+use rashomon_store::results::{RunFolder, write_json};
 
 use crate::clients::Stop;
 use crate::observers::Observers;
 use crate::observers::progress::Progress;
 use crate::report::files::environment_rows;
-use crate::results::{RunFolder, write_json};
 use crate::test_commands::Tests;
 pub(crate) use check::{ObservedRun, UncheckedRun};
 use set_up::{Baseline, set_up};

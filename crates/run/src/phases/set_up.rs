@@ -4,12 +4,14 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::clients::{CLIENT_LOG, Stop, WorkloadRun, health_probes, node_name, rejection};
+use crate::clients::{Stop, WorkloadRun, health_probes, node_name, rejection};
 use anyhow::{Context, Result, bail};
 use rashomon_description::logs::scan;
 use rashomon_history::{ErrorCode, Outcome, Recorder};
 use rashomon_plan::{HealthProbe, Hosts, Plan};
 use rashomon_sandbox::{Inside, last_lines};
+use rashomon_store::results::CLIENT_LOG;
+use rashomon_store::results::RunFolder;
 use tokio::time::Instant;
 
 use super::UncheckedRun;
@@ -22,7 +24,6 @@ use crate::observers::progress::Progress;
 use crate::observers::server_checks::job_hint;
 use crate::observers::watch_nodes::Watch;
 use crate::observers::working_nodes::Starts;
-use crate::results::RunFolder;
 
 /// How long servers may take to open their ports before they are first listed, and between two polls.
 const PORTS_EVERY: Duration = Duration::from_secs(2);

@@ -4,6 +4,7 @@
 
 mod captured_output;
 pub mod interrupt;
+mod late_masking;
 mod program;
 mod restart;
 
@@ -24,12 +25,15 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::{Pid, getppid};
 use rashomon_plan::{Plan, SavedPlan};
+use rashomon_store::Systems;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::{Deadline, Systems};
+use crate::Deadline;
 pub use captured_output::CapturedOutput;
 use interrupt::on_interrupts_do;
+pub(crate) use late_masking::LateMasking;
+pub use late_masking::mask_killed_run;
 pub(crate) use program::THIS_PROGRAM;
 pub use program::{MissingProgram, program, use_this_program};
 pub(crate) use restart::Restart;

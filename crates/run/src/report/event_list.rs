@@ -5,11 +5,11 @@ use rashomon_core::{NodeEventKind, Time};
 use rashomon_events::{Action, Event, Roles};
 use rashomon_nemesis::QUIET_PERIOD;
 use rashomon_plan::Plan;
+use rashomon_store::results::RunFolder;
 use rashomon_trail::Tracer;
 use rashomon_verdict::{KnownKind, NodeEvent, Verdict};
 
 use crate::phases::ObservedRun;
-use crate::results::RunFolder;
 
 /// So many violations get a trail, besides the first one of each kind. Each trail searches all events.
 const MAX_TRAILS: usize = 10;

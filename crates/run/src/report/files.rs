@@ -2,19 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use crate::clients::CLIENT_LOG;
 use anyhow::Result;
 use rashomon_events::Events;
 use rashomon_plan::{Environment, FinishedRun, Plan};
 use rashomon_report::{ReportInput, render};
 use rashomon_sandbox::Inside;
+use rashomon_store::LoadedFiles;
+use rashomon_store::plan_file::PlanOfRun;
+use rashomon_store::results::CLIENT_LOG;
+use rashomon_store::results::{RunFolder, write_bytes, write_file, write_json};
 use rashomon_verdict::{Verdict, VerdictFile};
 
-use crate::LoadedFiles;
 use crate::context::POLL_INTERVAL;
 use crate::environment::RunningCluster;
-use crate::plan_file::PlanOfRun;
-use crate::results::{RunFolder, write_bytes, write_file, write_json};
 
 /// How long to retry if the disk is full at the end of a run.
 const FULL_DISK_DEADLINE: Duration = Duration::from_secs(10);

@@ -6,16 +6,16 @@ use std::process::ExitCode;
 use crate::clients::{Stop, system_error};
 use anyhow::{Context, Result};
 use rashomon_plan::Plan;
+use rashomon_store::Systems;
+use rashomon_store::results::RunFolder;
 use serde::Serialize;
 
 use super::supervisor::Task;
 use super::{OBSERVATIONS_FILE, RUN_FOLDER};
-use crate::Systems;
 use crate::initial_data::build_data;
 use crate::observers::progress::Progress;
 use crate::phases::observe;
 use crate::process::receive_plan;
-use crate::results::RunFolder;
 
 /// Runs the plan on standard input.
 pub fn control(systems: &dyn Systems) -> Result<ExitCode> {

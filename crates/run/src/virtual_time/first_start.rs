@@ -3,12 +3,12 @@
 use anyhow::{Result, ensure};
 use rashomon_nemesis::rounds::Round;
 use rashomon_plan::Plan;
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::Verdict;
 
 use super::probes::CONTROL;
 use super::{RunOptions, VirtualRun, simulate};
 use crate::process::ChildRuns;
-use crate::results::RunFolder;
 
 /// If a round has started the nodes and they have never served, fails unless they do after an ordinary setup.
 pub(super) fn check_undisturbed_start(

@@ -39,6 +39,7 @@ use rashomon_core::{HoldSites, NodeId, RejectedCall, Time};
 use rashomon_events::{Events, Kind};
 use rashomon_nemesis::Event;
 use rashomon_plan::{ClockStart, Plan, StallExcuse};
+use rashomon_store::results::{RunFolder, no_links, write_bytes};
 use rashomon_supervisor::{Ending, HeldThread, HostId, Options, Report, RunHash, SiteCounts, Trace};
 use rashomon_verdict::{Goal, GoalId, Required};
 
@@ -47,7 +48,6 @@ use crate::budget::budget_of;
 use crate::environment::prepare_files;
 use crate::phases::{ObservedRun, UncheckedRun};
 use crate::process::{ChildRuns, input_file, program_command};
-use crate::results::{RunFolder, no_links, write_bytes};
 pub use controller::control;
 pub(crate) use controller::control_plan;
 use handover::ControllerOutput;

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use rashomon_plan::Plan;
+use rashomon_store::results::RunFolder;
 use rashomon_verdict::{KnownKind, Signature, Verdict};
 
 use super::first_start::check_undisturbed_start;
 use super::{RunOptions, VirtualRun, remove_run_files, simulate};
 use crate::process::ChildRuns;
-use crate::results::RunFolder;
 
 /// The folder of a further run, below that of the first.
 pub(super) const CONTROL: &str = "control";

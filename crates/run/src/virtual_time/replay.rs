@@ -10,14 +10,14 @@ use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use rashomon_store::plan_file::{PlanFile, PlanOfRun};
+use rashomon_store::results::{RunFolder, no_links, write_bytes, write_json};
 use rashomon_verdict::{Remark, Replay, Verdict};
 
 use super::machine::{self, Properties};
 use super::{RunOptions, Trace, VirtualRun, simulate};
 use crate::backend::time_until;
-use crate::plan_file::{PlanFile, PlanOfRun};
 use crate::process::ChildRuns;
-use crate::results::{RunFolder, no_links, write_bytes, write_json};
 
 /// The file with the steps of a run.
 const TRACE_FILE: &str = "trace.gz";

@@ -4,7 +4,8 @@ use std::ops::ControlFlow;
 use std::time::Instant;
 
 use rashomon_plan::Plan;
-use rashomon_run::{RunOutcome, plan_file};
+use rashomon_run::RunOutcome;
+use rashomon_store::plan_file;
 use rashomon_verdict::{Signature, Verdict, VerdictFile};
 
 use super::search::{Candidates, Runner, Test};

@@ -32,8 +32,8 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
 use rashomon_plan::Plan;
-use rashomon_run::results::write_json;
 use rashomon_run::{Backend, CheckedRun, Reference, RunOutcome};
+use rashomon_store::results::write_json;
 use rashomon_verdict::{Signature, VerdictFile};
 
 use crate::random_plan::replay_command;

@@ -6,7 +6,8 @@ use std::ops::{ControlFlow, Range};
 use std::time::Instant;
 
 use rashomon_plan::Plan;
-use rashomon_run::{CheckedRun, RunRequest, plan_file};
+use rashomon_run::{CheckedRun, RunRequest};
+use rashomon_store::plan_file;
 use rashomon_trail::writer_of;
 use rashomon_verdict::Signature;
 

@@ -11,8 +11,7 @@ use std::path::Path;
 use rashomon_command::masked;
 use rashomon_crash::normalize;
 use rashomon_history::shortened;
-
-use crate::results::no_links;
+use rashomon_store::results::no_links;
 
 const MAX_NAME_CHARS: usize = 200;
 /// The name of the failure for the line `Bail out!` of TAP. No test has it.

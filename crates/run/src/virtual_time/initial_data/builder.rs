@@ -8,15 +8,17 @@ use rashomon_command::{OpenedFiles, STARTED_MARKER, masked};
 use rashomon_core::NodeId;
 use rashomon_description::SDK_FOLDER;
 use rashomon_plan::{DataReuse, InitialData, Plan};
+use rashomon_store::loaded::is_python_cache;
+use rashomon_store::results::RunFolder;
+use rashomon_store::{FileContent, LoadedFiles};
 use rashomon_supervisor::{Ending, Report};
 use rashomon_verdict::printable;
 use serde::{Deserialize, Serialize};
 
 use crate::environment::DataArchive;
 use crate::initial_data::BuildOutcome;
-use crate::loaded::{FileContent, JVM_COUNTERS, LoadedFiles, is_python_cache, loaded_by};
+use crate::loaded::{JVM_COUNTERS, loaded_by};
 use crate::process::ChildRuns;
-use crate::results::RunFolder;
 use crate::virtual_time::handover::ControllerOutput;
 use crate::virtual_time::supervisor::Task;
 use crate::virtual_time::{

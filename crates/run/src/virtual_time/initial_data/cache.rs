@@ -15,14 +15,14 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, Result, ensure};
 use rashomon_install::Installer;
 use rashomon_plan::Plan;
+use rashomon_store::results::{RunFolder, no_links};
+use rashomon_store::{FileContent, FileNames, LoadedFiles};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use super::builder::{Built, build};
 use crate::environment::DataArchive;
-use crate::loaded::{FileContent, FileNames, LoadedFiles};
 use crate::process::{ChildRuns, program};
-use crate::results::{RunFolder, no_links};
 
 const MAX_BYTES: u64 = 1 << 30;
 /// An entry counts with at least this size, which limits their number.

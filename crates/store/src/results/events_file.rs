@@ -12,7 +12,7 @@ pub(super) const EVENTS_FILE: &str = "events.gz";
 
 impl RunFolder {
     /// The secrets in the events must be masked already.
-    pub(crate) fn write_events(&self, events: &Events) -> Result<()> {
+    pub fn write_events(&self, events: &Events) -> Result<()> {
         write_bytes(&self.path.join(EVENTS_FILE), &events.to_bytes()?)
     }
 }

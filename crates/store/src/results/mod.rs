@@ -5,7 +5,6 @@ mod difference;
 mod disk_space;
 mod events_file;
 mod find;
-mod late_masking;
 pub mod no_links;
 mod own_plan;
 mod removed_runs;
@@ -28,15 +27,15 @@ use serde::Serialize;
 
 pub use clean::{Cleaning, Retention};
 pub use difference::first_different_line;
-pub(crate) use disk_space::{archive, disk_usage};
+pub use disk_space::{archive, disk_usage};
 pub use events_file::read_events;
 pub use find::{FoundResults, FoundRun, FoundSetting, FoundVerdict, RunState};
-pub(crate) use late_masking::LateMasking;
-pub use late_masking::mask_killed_run;
 pub(crate) use own_plan::is_own_plan;
 
 /// The beginning of a warning that must also reach the user from a run in a child process.
-pub(crate) const UNMASKED_SECRETS: &str = "can't mask secrets";
+pub const UNMASKED_SECRETS: &str = "can't mask secrets";
+/// The file beside the log of a node with the errors of its clients.
+pub const CLIENT_LOG: &str = "clients.log";
 
 /// The folder of one run: `OUT/<system>-<workload>/<UTC time>-<seed>/`.
 #[derive(Clone, Debug)]
@@ -69,6 +68,11 @@ impl RunFolder {
     /// Removes the folder with all its files.
     pub fn remove(&self) -> Result<()> {
         no_links::remove_folder(&self.path).with_context(|| format!("removing {}", self.path.display()))
+    }
+
+    /// The folder of an earlier run. The path must be absolute, and have no links.
+    pub fn existing(path: &Path) -> Self {
+        Self { path: path.into() }
     }
 
     /// Creates this folder.

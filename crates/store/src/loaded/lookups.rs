@@ -14,8 +14,10 @@ use serde::{Deserialize, Serialize};
 use super::FileContent;
 use super::output::RunOutput;
 
-pub(super) const ANY_NAME: &str = "*";
-pub(super) const PYTHON_CACHE: &str = "__pycache__";
+/// The last part of a lookup that has listed a whole folder.
+pub const ANY_NAME: &str = "*";
+/// The folder in which Python keeps compiled modules.
+pub const PYTHON_CACHE: &str = "__pycache__";
 const PYTHON_EXTENSION: &str = "py";
 /// Keeps a plan small if a server lists a large folder.
 const MAX_NAMES: usize = 500;
@@ -58,7 +60,7 @@ pub enum LookupResult {
 
 impl LookupResult {
     /// Repeats a lookup now.
-    pub(super) fn of(lookup: &Path) -> Self {
+    pub fn of(lookup: &Path) -> Self {
         if let Some(status) = lookup.metadata().ok().filter(fs::Metadata::is_file) {
             return Self::File {
                 size: status.len(),
@@ -77,7 +79,7 @@ impl LookupResult {
     }
 
     /// Repeats a lookup in a folder that also gets output.
-    pub(super) fn among_output(lookup: &Path, output: &RunOutput) -> Self {
+    pub fn among_output(lookup: &Path, output: &RunOutput) -> Self {
         let names = names_without_logs(lookup);
         let is_input = |path: PathBuf| path.is_file() && !output.contains(&path) && !output.resembles(&path);
         let inputs = names.iter().filter(|name| is_input(lookup.with_file_name(name))).cloned().collect();
@@ -142,18 +144,20 @@ impl LookupResult {
 }
 
 /// The patterns for a listed folder that also gets output: only the kinds of files that were loaded from it count.
-pub(super) fn loaded_patterns(folder: &Path, loaded: &BTreeSet<PathBuf>) -> Vec<PathBuf> {
+pub fn loaded_patterns(folder: &Path, loaded: &BTreeSet<PathBuf>) -> Vec<PathBuf> {
     // A new module in any folder that Python searches may replace one of another folder.
     let files = loaded.iter().filter(|file| file.parent() == Some(folder) || is_python(file));
     let extensions: BTreeSet<&OsStr> = files.filter_map(|file| file.extension()).collect();
     extensions.into_iter().map(|extension| folder.join(ANY_NAME).with_extension(extension)).collect()
 }
 
-pub(super) fn is_python(file: &Path) -> bool {
+/// Whether its name is that of a Python module.
+pub fn is_python(file: &Path) -> bool {
     file.extension() == Some(OsStr::new(PYTHON_EXTENSION))
 }
 
-pub(crate) fn is_python_cache(path: &Path) -> bool {
+/// Whether it belongs to the compiled modules that Python writes by itself.
+pub fn is_python_cache(path: &Path) -> bool {
     path.iter().any(|part| part == PYTHON_CACHE)
 }
 

@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rashomon_command::Secrets;
+use rashomon_store::results::RunFolder;
 
-use super::RunFolder;
-use crate::process::program;
+use super::program;
 
 /// Its input has a line with the folder, and a second one if the run has ended in order. Its output is the program `rashomon`.
 const SCRIPT: &str = r#"trap '' HUP INT TERM; IFS= read -r folder && ! read -r _ && exec 3<&1 >/dev/null &&
@@ -65,7 +65,7 @@ impl LateMasking {
 
 /// Masks the secrets of this process in the folder of a run that was just killed.
 pub fn mask_killed_run(path: &Path) {
-    let folder = RunFolder { path: path.into() };
+    let folder = RunFolder::existing(path);
     folder.mask_secrets(usize::MAX);
     sleep(LAST_WRITES);
     folder.mask_secrets(usize::MAX);

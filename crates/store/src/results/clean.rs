@@ -5,7 +5,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::clients::CLIENT_LOG;
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use rashomon_history::segments;
@@ -13,8 +12,8 @@ use rashomon_verdict::Verdict;
 
 use super::disk_space::disk_usage;
 use super::find::{FoundResults, FoundRun, RunState};
-use super::no_links;
 use super::removed_runs::mark_removed;
+use super::{CLIENT_LOG, no_links};
 
 /// The files that a run writes to its folder. The plan is removed last, so that an interrupted `clean` finds the run again.
 const FILES: [&str; 11] = [
@@ -32,6 +31,8 @@ const FILES: [&str; 11] = [
 ];
 /// The files that a run writes to the folder of a node, besides the server's `data`. Logs may be compressed and rotated.
 const NODE_FILES: [&str; 5] = ["command", "processes.json", "node.log", "setup.log", CLIENT_LOG];
+/// The sandbox creates it beside the folders of the nodes, for volumes that several of them use.
+const SHARED_FOLDER: &str = "shared";
 
 /// Which runs to remove.
 #[derive(Clone, Copy, Debug)]
@@ -122,9 +123,8 @@ fn remove(run: &Path) -> io::Result<()> {
     let nodes = run.join("nodes");
     let is_node =
         |folder: &PathBuf| folder.file_name().and_then(|name| name.to_str()?.strip_prefix('n')).is_some_and(is_number);
-    for node in no_links::folders_in(&nodes)
-        .into_iter()
-        .filter(|folder| is_node(folder) || folder.ends_with(rashomon_sandbox::Sandbox::SHARED_FOLDER))
+    for node in
+        no_links::folders_in(&nodes).into_iter().filter(|folder| is_node(folder) || folder.ends_with(SHARED_FOLDER))
     {
         if no_links::is_folder(&node.join("data")) {
             no_links::remove_folder(&node.join("data"))?;

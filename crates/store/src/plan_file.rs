@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::clients::system_error;
 use anyhow::{Context, Result, bail, ensure};
 use rashomon_core::NodeId;
 use rashomon_history::history_file;
@@ -113,10 +112,12 @@ impl PlanFile {
 
 /// `plan.json` of a finished run. What it has loaded is not part of [`Plan`], because the plan is an input of the run.
 #[derive(Serialize)]
-pub(crate) struct PlanOfRun<'a> {
+pub struct PlanOfRun<'a> {
     #[serde(flatten)]
-    pub(crate) plan: &'a Plan,
-    pub(crate) loaded: &'a LoadedFiles,
+    /// The plan.
+    pub plan: &'a Plan,
+    /// The files.
+    pub loaded: &'a LoadedFiles,
 }
 
 /// What the run in this folder has loaded. Empty if its plan does not say.
@@ -213,7 +214,7 @@ fn check_numbers(plan: &Plan) -> Result<()> {
     }
     ensure!(plan.operation_deadline_ms > 0, "operation_deadline_ms is 0: operations have no time");
     if let Some(simulator) = plan.system.simulator().filter(|_| plan.environment == Environment::Simulation) {
-        simulator.check(plan).map_err(|error| system_error(&error)).context("its settings do not fit together")?;
+        simulator.check(plan).map_err(anyhow::Error::from_boxed).context("its settings do not fit together")?;
     }
     Ok(())
 }

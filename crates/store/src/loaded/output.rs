@@ -11,7 +11,7 @@ use super::lookups::is_python_cache;
 const TEMPORARY_FOLDERS: [&str; 2] = ["/tmp", "/var/tmp"];
 
 /// The files, folders and links that a run has tried to create.
-pub(super) struct RunOutput {
+pub struct RunOutput {
     created: BTreeSet<PathBuf>,
     /// Those that contain output at any depth, also the results.
     folders: BTreeSet<PathBuf>,
@@ -20,7 +20,8 @@ pub(super) struct RunOutput {
 }
 
 impl RunOutput {
-    pub(super) fn new(mut created: BTreeSet<PathBuf>, run_folder: &Path, project: &Path) -> Self {
+    /// `created` has the absolute paths that the processes of the run have tried to create.
+    pub fn new(mut created: BTreeSet<PathBuf>, run_folder: &Path, project: &Path) -> Self {
         created.retain(|path| !is_python_cache(path));
         let mut parents = Vec::from_iter(created.iter().filter_map(|path| path.parent()).map(Path::to_owned));
         parents.push(project.to_owned());
@@ -34,22 +35,23 @@ impl RunOutput {
     }
 
     /// Whether the path may only exist because of the run.
-    pub(super) fn contains(&self, path: &Path) -> bool {
+    pub fn contains(&self, path: &Path) -> bool {
         self.created.contains(path) || self.is_in(path)
     }
 
-    pub(super) fn is_in(&self, folder: &Path) -> bool {
+    /// Whether there is output in or below this folder.
+    pub fn is_in(&self, folder: &Path) -> bool {
         self.folders.contains(folder)
     }
 
     /// Whether it looks like the output of an earlier run, such as yesterday's log beside today's.
-    pub(super) fn resembles(&self, path: &Path) -> bool {
+    pub fn resembles(&self, path: &Path) -> bool {
         path.exists() && kind_of(path).is_some_and(|kind| self.kinds.contains(&kind))
     }
 }
 
 /// Whether unrelated programs keep adding names to the folder.
-pub(super) fn is_temporary_folder(folder: &Path) -> bool {
+pub fn is_temporary_folder(folder: &Path) -> bool {
     folder == env::temp_dir() || TEMPORARY_FOLDERS.iter().any(|temporary| folder == Path::new(temporary))
 }
 

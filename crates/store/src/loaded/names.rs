@@ -39,7 +39,7 @@ impl FileNames {
     }
 
     /// The name of an absolute path without `..`.
-    pub(super) fn name(&self, path: &Path) -> String {
+    pub fn name(&self, path: &Path) -> String {
         for (prefix, folders) in &self.prefixes {
             let mut rests = folders.iter().filter_map(|folder| path.strip_prefix(folder).ok());
             if let Some(rest) = rests.find(|rest| search(folders, rest).as_deref() == Some(path)) {
@@ -50,7 +50,7 @@ impl FileNames {
     }
 
     /// The way from the project to a path. `None` if the file would not move with the project.
-    pub(super) fn relative(&self, path: &Path) -> Option<String> {
+    pub fn relative(&self, path: &Path) -> Option<String> {
         let mut ancestors = self.project.ancestors().enumerate();
         let (levels, common) = ancestors.find(|(_, folder)| path.starts_with(folder))?;
         let rest = path.strip_prefix(common).ok()?.to_str()?;
@@ -63,7 +63,7 @@ impl FileNames {
     }
 
     /// The name of a path or pattern that a program has searched for. `None` in a cache, whose entries come and go.
-    pub(super) fn lookup_name(&self, path: &Path) -> Option<String> {
+    pub fn lookup_name(&self, path: &Path) -> Option<String> {
         let contains_path = |folders: &[PathBuf]| folders.iter().any(|folder| path.starts_with(folder));
         if self.prefixes.iter().any(|(prefix, folders)| prefix == CACHE_PREFIX && contains_path(folders)) {
             return None;
@@ -72,7 +72,8 @@ impl FileNames {
         self.relative(path).or_else(|| (!is_cached).then(|| path.display().to_string()))
     }
 
-    pub(crate) fn project(&self) -> &Path {
+    /// The folder to which names with `./` and `../` are relative.
+    pub fn project(&self) -> &Path {
         &self.project
     }
 

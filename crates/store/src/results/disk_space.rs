@@ -24,7 +24,7 @@ const BLOCK_BYTES: usize = 64 << 10;
 
 impl RunFolder {
     /// Compresses a large history and large logs. What can't be compressed stays as it is.
-    pub(crate) fn compress_large_files(&self) {
+    pub fn compress_large_files(&self) {
         let nodes = files_below(&self.nodes(), 1);
         let logs = nodes.into_iter().filter(|file| file.extension().is_some_and(|extension| extension == "log"));
         for file in logs.chain([self.history()]) {
@@ -44,13 +44,13 @@ impl RunFolder {
     }
 
     /// The name of a file of the run, which may have been compressed. `None` if there is no such file.
-    pub(crate) fn stored(&self, file: &str) -> Option<String> {
+    pub fn stored(&self, file: &str) -> Option<String> {
         [file.to_owned(), format!("{file}.gz")].into_iter().find(|file| self.path.join(file).exists())
     }
 
     /// Frees the disk space of zeros in the data of the servers. Databases allocate space in advance: five members of
     /// etcd have 600 MB, of which 1 MB is data.
-    pub(crate) fn free_zeros(&self) {
+    pub fn free_zeros(&self) {
         let files = files_below(&self.nodes(), usize::MAX);
         for file in files.iter().filter(|file| file.metadata().is_ok_and(|metadata| metadata.len() > LARGE_BYTES)) {
             // Some file systems can't do that.
@@ -60,7 +60,7 @@ impl RunFolder {
 }
 
 /// Masks the secrets in a file and compresses it, fast enough for a run in progress. Returns its new path, or the old one after an error.
-pub(crate) fn archive(path: &Path) -> PathBuf {
+pub fn archive(path: &Path) -> PathBuf {
     let archived = super::mask_file(Secrets::of_process(), path).and_then(|()| compress(path, Compression::fast()));
     if archived.is_ok() { with_suffix(path, ".gz") } else { path.into() }
 }
@@ -118,7 +118,7 @@ fn free_zeros(path: &Path) -> io::Result<()> {
 }
 
 /// The disk space that a folder takes, in bytes.
-pub(crate) fn disk_usage(folder: &Path) -> u64 {
+pub fn disk_usage(folder: &Path) -> u64 {
     let used = |file: &PathBuf| file.symlink_metadata().map_or(0, |metadata| metadata.blocks() * 512);
     files_below(folder, usize::MAX).iter().map(used).sum()
 }
