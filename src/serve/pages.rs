@@ -24,6 +24,8 @@ pub(super) struct ListedPage {
     pub(super) path: String,
     /// `None` for a comparison.
     pub(super) search: Option<ListedSearch>,
+    /// Why the findings of a search are missing.
+    error: Option<String>,
 }
 
 /// What the list shows of a search or a campaign. Its summary may have megabytes.
@@ -47,9 +49,12 @@ pub(super) struct ListedSearch {
 impl ListedPage {
     pub(super) fn read(results: &Path, path: String) -> Self {
         let summary = no_links::read(&results.join(&path).with_file_name("summary.json")).ok();
-        let summary: Option<Summary> = summary.and_then(|text| serde_json::from_slice(&text).ok());
-        let search = summary.map(|summary| ListedSearch::of(&summary, folder_of(&path)));
-        Self { path, search }
+        let (search, error) = match summary.map(|json| Summary::read(&json)) {
+            Some(Ok(summary)) => (Some(ListedSearch::of(&summary, folder_of(&path))), None),
+            Some(Err(error)) => (None, Some(format!("summary.json can't be read: {error}"))),
+            None => (None, None),
+        };
+        Self { path, search, error }
     }
 
     /// Whether it is the report of a campaign that can't be continued.
@@ -65,6 +70,7 @@ impl ListedPage {
                     strong class=(class) { (outcome) } " " a href=(address) { (clip(title, 100)) } " " span.note { (totals) }
                 } @else {
                     a href=(address) { (folder_of(&self.path)) }
+                    @if let Some(error) = &self.error { " " span.note { (clip(error, 300)) } }
                 }
             }
         }

@@ -26,7 +26,6 @@ pub struct Combination {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system_name: Option<String>,
     /// The name of the system without its version, however the file or the command has named it. It is part of the ids of findings.
-    #[serde(default)]
     pub plain_system_name: String,
     /// The workload. `None` if each simulated run chooses one at random.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use rashomon_search::{FaultSets, Finding, KnownFindings};
 use rashomon_store::LoadedFiles;
+use rashomon_store::format;
 use rashomon_verdict::{Failure, Signature};
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +18,7 @@ const VERSIONS: usize = 30;
 /// The failures of all campaigns so far.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct FailureHistory {
-    /// [`FailureHistory::SCHEMA_VERSION`] of the writer.
+    /// The version of [`format::FINDINGS_HISTORY`].
     pub schema_version: u32,
     /// The failures, in the order in which they were first seen.
     pub failures: Vec<PastFailure>,
@@ -32,8 +33,7 @@ pub struct PastFailure {
     pub combination: String,
     /// The name of the combination.
     pub name: String,
-    /// What failed. Older files only have the kind of violation.
-    #[serde(alias = "kind")]
+    /// What failed.
     pub signature: Signature,
     /// See [`Failure::cause`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -47,7 +47,6 @@ pub struct PastFailure {
     /// The most recent seeds with this violation.
     pub seeds: Vec<u64>,
     /// The most recent versions with this violation. Branches may share the file.
-    #[serde(default)]
     pub versions: Vec<FailedVersion>,
 }
 
@@ -90,16 +89,11 @@ pub struct Occurrence {
 
 impl Default for FailureHistory {
     fn default() -> Self {
-        Self { schema_version: Self::SCHEMA_VERSION, failures: Vec::new(), campaigns: Vec::new() }
+        Self { schema_version: format::FINDINGS_HISTORY.version(), failures: Vec::new(), campaigns: Vec::new() }
     }
 }
 
 impl FailureHistory {
-    /// The version of the format. It increases if a field is removed or changes its meaning.
-    pub const SCHEMA_VERSION: u32 = 2;
-    /// Files from this version on can be read. Version 1 has one failure for each signature, and no causes.
-    pub(crate) const OLDEST_SCHEMA_VERSION: u32 = 1;
-
     /// Adds the violations of a campaign. Adding them again changes nothing.
     pub fn add(&mut self, plan: &CampaignPlan, records: &Records) {
         for combination in &plan.combinations {
@@ -122,7 +116,7 @@ impl FailureHistory {
         let mut fault_sets = FaultSets::before(&failure, run);
         let occurrence = Occurrence { started_at: started_at.into(), version: loaded.label(&run.version) };
         let position = self.failures.iter().position(|past| past.is(&combination.id, failure.identity()));
-        // Earlier versions knew no causes. The first cause with the signature of such an entry inherits it.
+        // An earlier campaign may not have known the cause. The first cause with the signature of such an entry inherits it.
         let is_earlier = |past: &PastFailure| {
             past.is(&combination.id, &failure.signature) && past.last_seen.started_at != started_at
         };
@@ -169,15 +163,11 @@ impl FailureHistory {
         loaded: &'a LoadedFiles,
         known: &'a KnownFindings,
     ) -> impl Iterator<Item = &'a PastFailure> {
-        self.of(&combination.id).filter(move |past| match past.versions.as_slice() {
-            // Older files have no list.
-            [] => {
-                combination.shares_violations_with(&past.last_seen.version)
-                    && !past.is_known(known, &FaultSets::default())
-            }
-            versions => versions
-                .iter()
-                .any(|failed| !past.is_known(known, &failed.fault_sets) && failed.is_tested(combination, loaded)),
+        self.of(&combination.id).filter(move |past| {
+            let still_fails = |failed: &FailedVersion| {
+                !past.is_known(known, &failed.fault_sets) && failed.is_tested(combination, loaded)
+            };
+            past.versions.iter().any(still_fails)
         })
     }
 
@@ -197,7 +187,7 @@ impl PastFailure {
     fn is_known(&self, known: &KnownFindings, FaultSets(sets): &FaultSets) -> bool {
         let is_known_with =
             |faults: &BTreeSet<String>| known.link(&self.signature, self.cause.as_ref(), faults).is_some();
-        // Older files don't list the faults.
+        // If the faults were not recorded, only a block that needs none applies.
         if sets.is_empty() { is_known_with(&BTreeSet::new()) } else { sets.iter().all(is_known_with) }
     }
 

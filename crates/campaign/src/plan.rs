@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use rashomon_search::KnownFindings;
+use rashomon_store::format::{self, FormatError};
 use rashomon_store::project::is_project_file;
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +12,7 @@ use crate::{Combination, Records, Shard};
 /// What a campaign runs.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CampaignPlan {
-    /// [`CampaignPlan::SCHEMA_VERSION`] of the writer.
+    /// The version of [`format::CAMPAIGN`].
     pub schema_version: u32,
     /// The version of Rashomon that began the campaign.
     pub rashomon_version: String,
@@ -35,8 +36,13 @@ pub struct CampaignPlan {
 }
 
 impl CampaignPlan {
-    /// The version of the format. It increases if a field is removed or changes its meaning.
-    pub const SCHEMA_VERSION: u32 = 1;
+    /// Reads `campaign.json` of any released version.
+    ///
+    /// # Errors
+    /// It is damaged, or of a newer version.
+    pub fn read(json: &[u8]) -> Result<Self, FormatError> {
+        format::CAMPAIGN.read(json)
+    }
 
     /// Whether it is what `rashomon test` runs: one system, or a project. `latest` in the results then leads to its failure.
     pub(crate) fn is_test(&self) -> bool {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use rashomon_search::SearchSummary;
 use rashomon_store::LoadedFiles;
+use rashomon_store::format::upgrade_run_record;
 use serde::{Deserialize, Serialize};
 
 use crate::code_coverage::CoverageOverTime;
@@ -44,9 +45,12 @@ impl Records {
         let complete = file.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         let mut records = Self::default();
         for line in file[..complete].split(|byte| *byte == b'\n') {
-            if let Ok(record) = serde_json::from_slice(line) {
+            let Ok(mut fields) = serde_json::from_slice(line) else { continue };
+            upgrade_run_record(&mut fields);
+            let line = serde_json::Value::Object(fields);
+            if let Ok(record) = CampaignRun::deserialize(&line) {
                 records.add(record);
-            } else if let Ok(change) = serde_json::from_slice(line) {
+            } else if let Ok(change) = VersionChange::deserialize(&line) {
                 records.set_aside(change);
             }
         }

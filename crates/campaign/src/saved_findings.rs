@@ -68,8 +68,7 @@ impl SavedFinding {
 }
 
 fn read_summary(folder: &Path) -> Result<Summary> {
-    let read =
-        || -> Result<Summary> { Ok(serde_json::from_slice(&no_links::read(&folder.canonicalize()?.join(SUMMARY))?)?) };
+    let read = || -> Result<Summary> { Ok(Summary::read(&no_links::read(&folder.canonicalize()?.join(SUMMARY))?)?) };
     read().with_context(|| format!("reading the summary in {}", folder.display()))
 }
 

@@ -5,6 +5,7 @@ use std::fmt;
 
 use jiff::SignedDuration;
 use rashomon_search::KnownFinding;
+use rashomon_store::format::{self, FormatError};
 use rashomon_verdict::Verdict;
 use rashomon_verdict::describe::duration;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ use crate::{CampaignFinding, CampaignPlan, CombinationSummary, FailureHistory, P
 /// The result of a campaign. `docs/reference/campaign-results.md` describes every field.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Summary {
-    /// [`Summary::SCHEMA_VERSION`] of the writer.
+    /// The version of [`format::SUMMARY`].
     pub schema_version: u32,
     /// The version of Rashomon that wrote the file.
     pub rashomon_version: String,
@@ -135,16 +136,14 @@ pub struct Counts {
     pub violation: usize,
 }
 
-/// The fields of a [`Summary`] that say how a campaign has ended. Files of older versions have them, too.
-#[derive(Deserialize)]
-pub(crate) struct Ending {
-    pub(crate) shard: Option<Shard>,
-    pub(crate) stopped: Option<Stopped>,
-}
-
 impl Summary {
-    /// The version of the format. It increases if a field is removed or changes its meaning. New fields don't change it.
-    pub const SCHEMA_VERSION: u32 = 4;
+    /// Reads `summary.json` of any released version.
+    ///
+    /// # Errors
+    /// It is damaged, or of a newer version.
+    pub fn read(json: &[u8]) -> Result<Self, FormatError> {
+        format::SUMMARY.read(json)
+    }
 
     /// Sums up the finished runs. `history` contains the failures of this campaign, too. `stopped` is the reason if runs are missing.
     #[must_use]
@@ -168,7 +167,7 @@ impl Summary {
         let past_findings =
             if plan.shard.is_some() { Vec::new() } else { past_findings(&combinations, history, records) };
         Self {
-            schema_version: Self::SCHEMA_VERSION,
+            schema_version: format::SUMMARY.version(),
             rashomon_version: env!("CARGO_PKG_VERSION").into(),
             name: plan.name.clone(),
             started_at: plan.started_at.clone(),

@@ -15,7 +15,7 @@ fn plan(expect: Expectation) -> CampaignPlan {
     let text = format!("[[runs]]\nsystem = 'redis'\ncount = 3\nexpect = '{}'", expect.name());
     let file = CampaignFile::parse(&text, "nightly.toml", 7).unwrap();
     CampaignPlan {
-        schema_version: CampaignPlan::SCHEMA_VERSION,
+        schema_version: rashomon_store::format::CAMPAIGN.version(),
         rashomon_version: "0.1.0".into(),
         name: "nightly".into(),
         file: Some("/nightly.toml".into()),

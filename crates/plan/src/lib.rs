@@ -76,7 +76,7 @@ pub use load::{AFTER_LAST_FAULT_MS, Burst, VALUE_BYTES, max_value_bytes, values_
 pub use locks::LockSettings;
 pub use long_run::LongRun;
 pub use options::{FaultInFile, PlanError, TestOptions};
-pub use plan::{OLDEST_PLAN_VERSION, PLAN_VERSION, Plan, SavedPlan};
+pub use plan::{PLAN_VERSION, Plan, SavedPlan};
 pub use rashomon_check_result::{Check, CheckResult, Streamed, Violation};
 pub use rashomon_command::quote;
 pub use rashomon_core::Environment;

@@ -17,10 +17,8 @@ use crate::{
     RunBudget, Script, Setting, Settings, Simulation, SystemError, SystemRef, TestOptions,
 };
 
-/// The version of the format of `plan.json`. It increases if older versions would misunderstand a plan.
+/// The version of the format of `plan.json`. `rashomon-store` migrates the older ones.
 pub const PLAN_VERSION: u32 = 4;
-/// Plans from this version on can be read. Later versions have only added fields with defaults.
-pub const OLDEST_PLAN_VERSION: u32 = 3;
 
 /// A plan as it is saved: the system is what [`SystemRef::saved`] returns.
 pub type SavedPlan = Plan<Value, String>;

@@ -8,6 +8,7 @@ use std::time::Instant;
 use anyhow::Result;
 use rashomon_plan::Plan;
 use rashomon_run::{Backend, CheckedRun, Keep, Location, Reference, RunRequest};
+use rashomon_store::plan_file;
 use rashomon_store::results::{RunFolder, write_json};
 use rashomon_verdict::{Replay, Signature, Verdict, VerdictFile};
 use serde::Serialize;
@@ -106,7 +107,7 @@ impl Tries<'_> {
         backend: &dyn Backend,
         mut progress: impl FnMut(&Try, Option<&CheckedRun>) + Send,
     ) -> (TriesReport, Result<()>) {
-        let plan_written = write_json(&self.folder.plan(), self.plan);
+        let plan_written = plan_file::write(self.folder, self.plan, None);
         let mut report = TriesReport {
             signature: self.signature.clone(),
             cause: self.cause.clone(),
@@ -167,7 +168,6 @@ impl TriesReport {
             self.signature.clone_from(&violation);
             self.cause = record.failures.first().and_then(|main| main.cause.clone());
         }
-        // The verdicts of earlier versions have no causes.
         let name = self.cause.as_ref().or(self.signature.as_ref());
         let is_same = name.is_some_and(|name| record.failures.iter().any(|failure| failure.is_named(name)));
         let result = match record.outcome {

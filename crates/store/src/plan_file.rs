@@ -1,4 +1,4 @@
-//! Reads saved plans, and explains why a plan can't be run here.
+//! Reads and writes saved plans, and explains why a plan can't be run here.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,16 +8,18 @@ use anyhow::{Context, Result, bail, ensure};
 use rashomon_core::NodeId;
 use rashomon_history::history_file;
 use rashomon_nemesis::FaultKind;
-use rashomon_plan::{
-    Environment, OLDEST_PLAN_VERSION, PLAN_VERSION, Plan, SavedPlan, Script, SystemRef, split_version,
-};
+use rashomon_plan::{Environment, Plan, SavedPlan, Script, SystemRef, split_version};
 use rashomon_verdict::VerdictFile;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::format::{self, deserialize_strictly};
 use crate::moved_project::{description_file, with_moved_project};
-use crate::results::{no_links, read_verdict};
+use crate::results::{RunFolder, no_links, read_verdict, write_json};
 use crate::{LoadedFiles, Systems};
+
+/// Keys of a saved plan that don't affect the run: what it has loaded, and notes for people and tests.
+const OTHER_KEYS: [&str; 3] = ["loaded", "comment", "expected"];
 
 /// A plan, and the path of its file.
 #[derive(Clone, Debug)]
@@ -110,14 +112,17 @@ impl PlanFile {
     }
 }
 
-/// `plan.json` of a finished run. What it has loaded is not part of [`Plan`], because the plan is an input of the run.
 #[derive(Serialize)]
-pub struct PlanOfRun<'a> {
+struct PlanOfRun<'a> {
     #[serde(flatten)]
-    /// The plan.
-    pub plan: &'a Plan,
-    /// The files.
-    pub loaded: &'a LoadedFiles,
+    plan: &'a Plan,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    loaded: Option<&'a LoadedFiles>,
+}
+
+/// Writes `plan.json`. A finished run adds what it has `loaded`, which is not part of [`Plan`] because the plan is an input.
+pub fn write(folder: &RunFolder, plan: &Plan, loaded: Option<&LoadedFiles>) -> Result<()> {
+    write_json(&folder.plan(), &PlanOfRun { plan, loaded })
 }
 
 /// What the run in this folder has loaded. Empty if its plan does not say.
@@ -128,18 +133,19 @@ pub fn read_loaded(run: &Path) -> LoadedFiles {
 
 fn loaded_in(plan: &[u8]) -> LoadedFiles {
     let plan: Value = serde_json::from_slice(plan).unwrap_or_default();
-    serde_json::from_value(plan["loaded"].clone()).unwrap_or_default()
+    LoadedFiles::deserialize(&plan["loaded"]).unwrap_or_default()
 }
 
-/// Reads the text of a plan.
+/// Reads the text of a plan of any released version.
 pub fn parse(text: &str, systems: &dyn Systems) -> Result<Plan> {
-    let value: Value = serde_json::from_str(text).context("it is not JSON")?;
-    check_version(&value)?;
+    let mut value = format::PLAN.parse(text.as_bytes())?;
+    if let Some(fields) = value.as_object_mut() {
+        fields.retain(|key, _| !OTHER_KEYS.contains(&key.as_str()));
+    }
     check_names(&value, systems)?;
-    let system = systems.restore(value.get("system").unwrap_or(&Value::Null))?;
-    let saved: SavedPlan = serde_json::from_value(value).context("it is incomplete")?;
-    // It may be saved again, with fields that its writer did not have.
-    let plan = Plan { plan_version: PLAN_VERSION, ..saved.with_system(system)? };
+    let system = systems.restore(&value["system"])?;
+    let saved: SavedPlan = deserialize_strictly(&value)?;
+    let plan = saved.with_system(system)?;
     check(&plan)?;
     Ok(plan)
 }
@@ -150,17 +156,6 @@ pub fn check(plan: &Plan) -> Result<()> {
     check_numbers(plan)?;
     check_rounds(plan)?;
     check_faults(plan)
-}
-
-fn check_version(plan: &Value) -> Result<()> {
-    let version = plan.get("plan_version").and_then(Value::as_u64).context("it has no plan_version")?;
-    let writer = plan.get("rashomon_version").and_then(Value::as_str).unwrap_or("?");
-    ensure!(
-        (u64::from(OLDEST_PLAN_VERSION)..=u64::from(PLAN_VERSION)).contains(&version),
-        "it has plan_version {version}, and rashomon {} reads only {OLDEST_PLAN_VERSION} to {PLAN_VERSION}; it was created by rashomon {writer}",
-        env!("CARGO_PKG_VERSION")
-    );
-    Ok(())
 }
 
 /// Checks names before the rest, so that the error for an unknown name lists the known names.

@@ -11,8 +11,7 @@ use crate::failure::{Failure, Signature};
 use crate::statistics::Statistics;
 use crate::{Anomaly, Goal, NodeEvent, OperationRecord, PropertyResult, TrustProblem};
 
-/// The schema version of `verdict.json`. It increases when a field is removed or changes its meaning. New fields don't change
-/// it, so readers must ignore unknown fields.
+/// The version of the format of `verdict.json`. `rashomon-store` migrates the older ones.
 pub const SCHEMA_VERSION: u32 = 4;
 
 /// The result of a check or a run.
@@ -315,8 +314,7 @@ mod tests {
         }
     }
 
-    /// If this fails, the schema changed. New fields are fine: add them here and in `docs/reference/verdict.md`. For other changes increase
-    /// [`SCHEMA_VERSION`].
+    /// If this fails, the schema changed. That needs a new [`SCHEMA_VERSION`], and an update of `docs/reference/verdict.md`.
     #[test]
     fn the_schema_is_stable() {
         let (file, _) = crate::testing::stale_read();
@@ -334,14 +332,5 @@ mod tests {
         let text = include_str!("../tests/verdict-3.json");
         let file: VerdictFile = serde_json::from_str(text).unwrap();
         assert_eq!(serde_json::to_string_pretty(&file).unwrap() + "\n", text);
-    }
-
-    #[test]
-    fn unknown_fields_of_newer_files_are_ignored() {
-        let mut newer: serde_json::Value = serde_json::from_str(include_str!("../tests/verdict.json")).unwrap();
-        newer["added_later"] = "whatever".into();
-        newer["statistics"]["added_later"] = 7.into();
-        let file: VerdictFile = serde_json::from_value(newer).unwrap();
-        assert_eq!(file.verdict, Verdict::Invalid);
     }
 }

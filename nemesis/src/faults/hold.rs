@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use rashomon_core::{HoldOptions, HoldSites, NodeId, Preemption, Rng, ThreadClass, list_nodes};
+use rashomon_core::{HoldSites, NodeId, Preemption, Rng, ThreadClass, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::variant::{Amount, MICROSECONDS};
@@ -38,7 +38,6 @@ const DURATIONS_US: [u32; 5] = [20_000, 60_000, 60_000, 200_000, 500_000];
 
 /// Holds threads of these nodes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(from = "SavedHold")]
 pub struct Hold {
     /// Each gets its own random holds.
     #[serde(flatten)]
@@ -46,25 +45,6 @@ pub struct Hold {
     /// Where and how long.
     #[serde(flatten)]
     pub options: Preemption,
-}
-
-/// Older regression tests have their one place in the fields of [`HoldOptions`].
-#[derive(Deserialize)]
-struct SavedHold {
-    place: Option<u32>,
-    function: Option<u32>,
-    #[serde(flatten)]
-    nodes: NodeSelector,
-    #[serde(flatten)]
-    options: Preemption,
-}
-
-impl From<SavedHold> for Hold {
-    fn from(SavedHold { place, function, nodes, mut options }: SavedHold) -> Self {
-        let Preemption { sites, max_us, seed, .. } = options;
-        options.places.extend(HoldOptions { sites, max_us, seed, place, function }.only_place());
-        Self { nodes, options }
-    }
 }
 
 impl Hold {

@@ -5,7 +5,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
+use rashomon_store::format;
 use rashomon_store::results::{point_latest, write_file, write_json};
 use rashomon_verdict::Signature;
 
@@ -176,11 +177,5 @@ fn read_history(history: &Path) -> Result<FailureHistory> {
         text => text.with_context(|| format!("reading the history {path}"))?,
     };
     let hint = || format!("{path} is not the history of a campaign: choose another file with --findings-history");
-    let saved: FailureHistory = serde_json::from_slice(&text).with_context(hint)?;
-    let version = saved.schema_version;
-    let ours = FailureHistory::SCHEMA_VERSION;
-    let is_readable = (FailureHistory::OLDEST_SCHEMA_VERSION..=ours).contains(&version);
-    ensure!(is_readable, "{path} has schema_version {version}, and this version of rashomon reads {ours}");
-    // It is saved again, with causes.
-    Ok(FailureHistory { schema_version: ours, ..saved })
+    format::FINDINGS_HISTORY.read(&text).with_context(hint)
 }

@@ -6,16 +6,15 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use crate::records::UNOBSERVED_FILES;
-use crate::summary::Ending;
-use crate::{CampaignPlan, CampaignRun, Records, RunStatus, Shard, Stopped};
+use crate::{CampaignPlan, CampaignRun, Records, RunStatus, Shard, Stopped, Summary};
 use anyhow::{Context, Result, anyhow};
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg, OFlag};
 use rashomon_search::RunRecord;
+use rashomon_store::format::FormatError;
 use rashomon_store::plan_file::read_loaded;
 use rashomon_store::results::{point_latest, read_verdict, unused_folder, write_bytes, write_json};
 use rashomon_verdict::Verdict;
-use serde::de::DeserializeOwned;
 
 /// The folder in the results that has all searches and campaigns.
 pub const CAMPAIGNS_FOLDER: &str = "campaigns";
@@ -53,15 +52,20 @@ pub(super) fn is_running(folder: &Path) -> bool {
 /// The last campaign in `parent` of this file and shard, if it was interrupted.
 pub(crate) fn unfinished(parent: &Path, file: Option<&Path>, shard: Option<Shard>) -> Option<(PathBuf, CampaignPlan)> {
     let folders = fs::read_dir(parent).ok()?.flatten().map(|entry| entry.path()).filter(|path| !path.is_symlink());
-    // Other folders, and those of other versions, are skipped.
+    // Other folders, and those of newer versions, are skipped.
     let campaigns = folders.filter_map(|path| {
-        let plan: CampaignPlan = read_json(&path.join(PLAN))?;
-        (plan.schema_version == CampaignPlan::SCHEMA_VERSION && plan.shard == shard && plan.file.as_deref() == file)
-            .then_some((path, plan))
+        let plan = read_plan(&path)?;
+        (plan.shard == shard && plan.file.as_deref() == file).then_some((path, plan))
     });
     let (path, plan) = campaigns.max_by_key(|(path, plan)| (plan.started_at.clone(), path.clone()))?;
-    let summary: Option<Ending> = read_json(&path.join(SUMMARY));
-    summary.is_none_or(|summary| summary.stopped.is_some_and(Stopped::is_resumable)).then_some((path, plan))
+    let is_resumable = match Summary::read(&fs::read(path.join(SUMMARY)).unwrap_or_default()) {
+        Ok(summary) => summary.stopped.is_some_and(Stopped::is_resumable),
+        // The campaign, or its machine, died before the first summary was on disk.
+        Err(FormatError::NotJson(_)) => true,
+        // Continuing would overwrite what a newer version has written.
+        Err(_) => false,
+    };
+    is_resumable.then_some((path, plan))
 }
 
 /// Whether runs of the campaign in this folder have loaded other files than this machine has now.
@@ -70,8 +74,8 @@ pub(super) fn has_other_files(folder: &Path, plan: &CampaignPlan) -> bool {
     !records.version_changes(plan).is_empty()
 }
 
-fn read_json<T: DeserializeOwned>(path: &Path) -> Option<T> {
-    serde_json::from_slice(&fs::read(path).ok()?).ok()
+fn read_plan(folder: &Path) -> Option<CampaignPlan> {
+    CampaignPlan::read(&fs::read(folder.join(PLAN)).ok()?).ok()
 }
 
 impl CampaignFolder {
@@ -99,7 +103,7 @@ impl CampaignFolder {
         runs.set_len(complete as u64).with_context(|| format!("repairing {}", file.display()))?;
         let canonical = path.canonicalize().with_context(|| format!("finding {}", path.display()))?;
         let mut folder = Self { path, canonical, runs };
-        if let Some(previous) = read_json(&folder.path.join(PLAN)) {
+        if let Some(previous) = read_plan(&folder.path) {
             records.forget_errors(&previous);
             let violations = unrecorded_violations(&folder.path, &previous, &records);
             folder.add(&violations)?;

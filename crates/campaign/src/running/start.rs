@@ -122,7 +122,7 @@ fn new_plan(source: &Source<'_>, options: &CampaignOptions, content: &Content, s
     let mut known = content.known.clone();
     known.blocks.extend_from_slice(&options.results.known.blocks);
     CampaignPlan {
-        schema_version: CampaignPlan::SCHEMA_VERSION,
+        schema_version: rashomon_store::format::CAMPAIGN.version(),
         rashomon_version: env!("CARGO_PKG_VERSION").into(),
         name: source.name(),
         file: source.file(),

@@ -12,7 +12,6 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::summary::Ending;
 use crate::{CampaignPlan, CampaignRun, Combination, Records, RunStatus, Shard, Stopped, Summary};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -20,9 +19,9 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path as Name;
 use object_store::prefix::PrefixStore;
 use object_store::{Error, ObjectStore, ObjectStoreExt, PutMode};
+use rashomon_store::format::FormatError;
 use rashomon_store::results::no_links;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
 
 use crate::running::folder::{PLAN, RUNS, SUMMARY};
@@ -83,10 +82,7 @@ impl Store {
 
     /// The campaign that this place belongs to. `None` if it is empty.
     pub(crate) fn plan(&self) -> Result<Option<CampaignPlan>> {
-        let Some(plan): Option<CampaignPlan> = self.read(PLAN)? else { return Ok(None) };
-        let version = plan.schema_version;
-        let ours = CampaignPlan::SCHEMA_VERSION;
-        ensure!(version == ours, "{}/{PLAN} has schema_version {version}, but only {ours} is supported", self.name);
+        let Some(plan) = self.read(PLAN, CampaignPlan::read)? else { return Ok(None) };
         let is_possible = plan.combinations.iter().all(|combination| combination.count <= Combination::MAX_COUNT);
         ensure!(is_possible, "{}/{PLAN} has a count above {}", self.name, Combination::MAX_COUNT);
         Ok(Some(plan))
@@ -161,7 +157,7 @@ impl Store {
     /// Whether the time budget of this shard was used up.
     pub(crate) fn is_out_of_time(&self, shard: Option<Shard>) -> Result<bool> {
         for name in [&summary_name(shard), SUMMARY] {
-            let summary: Option<Ending> = self.read(name)?;
+            let summary = self.read(name, Summary::read)?;
             if summary.is_some_and(|summary| summary.shard == shard && summary.stopped == Some(Stopped::TimeBudget)) {
                 return Ok(true);
             }
@@ -255,11 +251,9 @@ impl Store {
         Self { name: format!("{}/{folder}", self.name), directory, objects, runtime: Arc::clone(&self.runtime) }
     }
 
-    fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
+    fn read<T>(&self, name: &str, parse: fn(&[u8]) -> Result<T, FormatError>) -> Result<Option<T>> {
         let Some((_, text)) = self.get_all(vec![name.into()])?.pop() else { return Ok(None) };
-        serde_json::from_slice(&text)
-            .map(Some)
-            .with_context(|| format!("{}/{name} is not a file of a campaign", self.name))
+        parse(&text).map(Some).with_context(|| format!("{}/{name} is not a file of a campaign", self.name))
     }
 
     fn write_json(&self, name: &Name, value: &impl Serialize) -> Result<()> {

@@ -54,7 +54,14 @@ impl KnownFinding {
 
     fn matches(&self, system: &str, signature: &Signature, cause: Option<&Signature>) -> bool {
         let names_symptom = || self.names(system, signature) || self.names(system, &late_or_never(signature));
-        self.names(system, cause.unwrap_or(signature)) || (!self.exact && names_symptom())
+        self.names(system, cause.unwrap_or(signature))
+            || (!self.exact && (names_symptom() || self.names_invariant_of(signature)))
+    }
+
+    /// `invariant NAME` stands for all failures of that invariant, whatever kind their signatures add.
+    fn names_invariant_of(&self, signature: &Signature) -> bool {
+        let is_whole_invariant = self.signature.starts_with("invariant ") && !self.signature.contains(": ");
+        is_whole_invariant && signature.is_case_of(&Signature::new(self.signature.as_str()))
     }
 
     /// Whether it was written for this very failure, or its author has chosen to cover many with `*`.
@@ -63,7 +70,8 @@ impl KnownFinding {
             Some(cause) => self.names(system, cause),
             None => self.exact || !signature.has_optional_cause(),
         };
-        self.matches(system, signature, cause) && (is_precise || self.has_wildcard(signature))
+        self.matches(system, signature, cause)
+            && (is_precise || self.has_wildcard(signature) || self.names_invariant_of(signature))
     }
 
     /// A signature may have a `*` of its own, as in `*p != NULL`.

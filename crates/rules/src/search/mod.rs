@@ -71,7 +71,6 @@ pub struct RunCounts {
     pub invalid: u64,
     pub unknown: u64,
     /// Runs that have only missed a goal. They are not counted as `unknown`, because other runs can make up for them.
-    #[serde(alias = "idle")]
     pub thin: u64,
     pub error: u64,
     /// Runs that were planned, but did not finish.

@@ -77,7 +77,6 @@ pub enum RunStatus {
     /// A violation was found.
     Invalid,
     /// It has a trust problem, or has missed a goal.
-    #[serde(alias = "idle")]
     Unknown,
     /// There is no verdict: a server did not start, the disk was full, the run took too long, ...
     #[default]

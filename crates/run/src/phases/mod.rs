@@ -16,7 +16,8 @@ use jiff::Timestamp;
 use rashomon_command::{OpenedFiles, observe_children};
 use rashomon_plan::Plan;
 use rashomon_sandbox::Inside;
-use rashomon_store::results::{RunFolder, write_json};
+use rashomon_store::plan_file;
+use rashomon_store::results::RunFolder;
 
 use crate::clients::Stop;
 use crate::observers::Observers;
@@ -38,7 +39,7 @@ pub(crate) async fn run_until(
     let _running = folder.mark_running();
     let started_at = Timestamp::now();
     let result = async {
-        write_json(&folder.plan(), plan)?;
+        plan_file::write(folder, plan, None)?;
         if plan.system.saved()["description"]["trace"].as_bool().unwrap_or(true) {
             // Clients and probes of the user's hosts may need `sudo`.
             observe_children(folder.path(), plan.hosts.is_some());

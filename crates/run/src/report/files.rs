@@ -8,7 +8,7 @@ use rashomon_plan::{Environment, FinishedRun, Plan};
 use rashomon_report::{ReportInput, render};
 use rashomon_sandbox::Inside;
 use rashomon_store::LoadedFiles;
-use rashomon_store::plan_file::PlanOfRun;
+use rashomon_store::plan_file;
 use rashomon_store::results::CLIENT_LOG;
 use rashomon_store::results::{RunFolder, write_bytes, write_file, write_json};
 use rashomon_verdict::{Verdict, VerdictFile};
@@ -33,7 +33,7 @@ pub(crate) fn save_real(
 ) -> Result<()> {
     folder.compress_large_files();
     let saved = retry_write(|| {
-        write_json(&folder.plan(), &PlanOfRun { plan: &plan_to_repeat(run), loaded })?;
+        plan_file::write(folder, &plan_to_repeat(run), Some(loaded))?;
         write_json(&folder.observations(), &run.observed)?;
         write_verdict_and_report(run, verdict, Some(events), environment_rows, folder)?;
         // The data is only useful if something went wrong.
@@ -62,7 +62,7 @@ fn plan_to_repeat(run: &FinishedRun) -> Plan {
 
 /// Writes all files of a simulated run.
 pub(crate) fn save_simulated(run: &FinishedRun, verdict: &VerdictFile, folder: &RunFolder) -> Result<()> {
-    write_json(&folder.plan(), &run.plan)?;
+    plan_file::write(folder, &run.plan, None)?;
     write_bytes(&folder.history(), &run.history.to_jsonl())?;
     let virtual_s = Duration::from_micros(run.ended_at.as_micros()).as_secs_f64();
     write_verdict_and_report(run, verdict, None, &[("virtual time", format!("{virtual_s:.3} s"))], folder)

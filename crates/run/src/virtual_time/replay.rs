@@ -10,8 +10,9 @@ use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use rashomon_store::plan_file::{PlanFile, PlanOfRun};
-use rashomon_store::results::{RunFolder, no_links, write_bytes, write_json};
+use rashomon_store::plan_file;
+use rashomon_store::plan_file::PlanFile;
+use rashomon_store::results::{RunFolder, no_links, write_bytes};
 use rashomon_verdict::{Remark, Replay, Verdict};
 
 use super::machine::{self, Properties};
@@ -146,7 +147,7 @@ impl VirtualRun {
         self.checked.run.lamport = super::messages::diagram(&self.checked);
         self.checked.save(folder)?;
         // Only the whole plan has the same hash, also if a violation has ended the run early.
-        write_json(&folder.plan(), &PlanOfRun { plan: &self.checked.run.plan, loaded: &self.checked.loaded })?;
+        plan_file::write(folder, &self.checked.run.plan, Some(&self.checked.loaded))?;
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         packed.write_all(&self.trace.to_bytes())?;
         write_bytes(&folder.path().join(TRACE_FILE), &packed.finish()?)?;

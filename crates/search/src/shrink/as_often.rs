@@ -6,7 +6,7 @@ use std::time::Instant;
 use rashomon_plan::Plan;
 use rashomon_run::RunOutcome;
 use rashomon_store::plan_file;
-use rashomon_verdict::{Signature, Verdict, VerdictFile};
+use rashomon_verdict::{Signature, VerdictFile};
 
 use super::search::{Candidates, Runner, Test};
 use super::{ShrinkEvent, Size};
@@ -38,8 +38,6 @@ impl AsOften {
         saved: Option<&VerdictFile>,
     ) -> Result<(Signature, Test), VariationError> {
         let options = runner.options;
-        // Verdicts of earlier versions have no signatures.
-        let saved = saved.filter(|saved| saved.verdict != Verdict::Invalid || !saved.failures.is_empty());
         let mut signature = saved.map(|saved| options.target(saved)).transpose()?;
         let start = Instant::now();
         let budget = options.budget(runner.backend.capabilities());

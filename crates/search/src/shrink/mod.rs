@@ -33,7 +33,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail, ensure};
 use rashomon_plan::Plan;
 use rashomon_run::{Backend, CheckedRun, Reference, RunOutcome};
-use rashomon_store::results::write_json;
+use rashomon_store::plan_file;
 use rashomon_verdict::{Signature, VerdictFile};
 
 use crate::random_plan::replay_command;
@@ -129,7 +129,7 @@ pub fn shrink(
         let marker = options.folder.path().join(CUT_SHORT_MARKER);
         std::fs::write(&marker, "").with_context(|| format!("writing {}", marker.display()))?;
     }
-    write_json(&options.folder.plan(), &plan)?;
+    plan_file::write(options.folder, &plan, None)?;
     let confirmation = match &search.test {
         Test::SomeSeed(_) => confirm_by_run(&plan, &search)?,
         Test::AsOften(test) => {

@@ -8,11 +8,13 @@ mod write;
 
 use std::collections::BTreeMap;
 
+use anyhow::Result;
 use rashomon_core::NodeId;
 use rashomon_nemesis::FaultKind;
 use rashomon_plan::{Plan, Rate};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
+use crate::format::{deserialize_strictly, parse_regression_test};
 pub use read::{Overrides, is_regression_test, parse, read};
 pub use write::{KeptFailure, default_path};
 
@@ -21,9 +23,10 @@ const CALL_LISTS: [&str; 2] = ["operations", "final_reads"];
 /// The largest integer of TOML.
 const MAX_SEED: u64 = i64::MAX.unsigned_abs();
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RegressionFile {
+/// The keys of the file.
+#[derive(Serialize, Deserialize)]
+pub struct RegressionFile {
+    test_version: u32,
     /// The signature of the failure. It tells such a file from a description. Any other violation fails the test, too.
     #[serde(rename = "regression")]
     signature: String,
@@ -47,10 +50,16 @@ struct RegressionFile {
     original: Option<PlanFields>,
 }
 
+impl RegressionFile {
+    fn parse(text: &str) -> Result<Self> {
+        Ok(deserialize_strictly(&parse_regression_test(text)?)?)
+    }
+}
+
 type PlanFields = serde_json::Map<String, serde_json::Value>;
 
 /// It does not depend on comments or on the layout of the file.
-fn checksum(plan: &PlanFields) -> String {
+pub(crate) fn checksum(plan: &PlanFields) -> String {
     let mut plan = serde_json::Value::Object(plan.clone());
     plan.sort_all_objects();
     format!("{:08x}", crc32fast::hash(plan.to_string().as_bytes()))

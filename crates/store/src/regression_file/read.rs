@@ -11,6 +11,7 @@ use rashomon_plan::{
 use serde_json::Value;
 
 use super::{CALL_LISTS, MAX_SEED, PlanFields, RegressionFile, checks, checksum, exclusions, is_path, roles};
+use crate::format::deserialize_strictly;
 use crate::{Systems, plan_file};
 
 /// Larger files are not read.
@@ -61,7 +62,7 @@ pub fn parse(argument: &str, text: &str, overrides: &Overrides, systems: &dyn Sy
     let (path, version) = split_version(argument);
     let folder = Path::new(path).parent().unwrap_or(Path::new(""));
     let reading = || format!("reading the regression test {path}");
-    let file: RegressionFile = toml::from_str(text).with_context(reading)?;
+    let file = RegressionFile::parse(text).with_context(reading)?;
     let reproduced = file.reproduced;
     ensure!(reproduced.failed <= reproduced.runs, "{path}: reproduced.failed must be at most its runs");
     ensure!(file.seed <= Some(MAX_SEED), "{path}: seed must be at most {MAX_SEED}");
@@ -112,9 +113,7 @@ fn saved_plan(mut fields: PlanFields, folder: &Path) -> Result<SavedPlan> {
     for (key, value) in implied {
         ensure!(fields.insert(key.into(), value).is_none(), "the plan of a test can't have the key {key}");
     }
-    let mut unknown = Vec::new();
-    let mut plan: SavedPlan = serde_ignored::deserialize(Value::Object(fields), |key| unknown.push(key.to_string()))?;
-    ensure!(unknown.is_empty(), "the plan has unknown keys: {}", unknown.join(", "));
+    let mut plan: SavedPlan = deserialize_strictly(&Value::Object(fields)).context("in its plan")?;
     ensure!(plan.hosts.is_none(), "a regression test can't use hosts");
 
     for program in plan.programs.values_mut() {

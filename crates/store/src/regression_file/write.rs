@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::{CALL_LISTS, MAX_SEED, PlanFields, RegressionFile, checks, checksum, exclusions, roles};
 use crate::moved_project::description_file;
-use crate::project;
+use crate::{format, project};
 
 const MAX_NAME_WORDS: usize = 8;
 /// The fields of a plan that follow from the others, or that only hold for one run or one build.
@@ -80,6 +80,7 @@ impl KeptFailure<'_> {
         let mut text = String::from("# A regression test. Run it with `rashomon test FILE`.\n");
         writeln!(text, "# {}", printable(&self.failure.description))?;
         add_key(&mut text, "regression", self.failure.signature.as_str())?;
+        add_key(&mut text, "test_version", format::REGRESSION_TEST.version())?;
         add_key(&mut text, "system", self.system(&folder))?;
         add_key(&mut text, "seed", self.original.seed.min(MAX_SEED))?;
         add_key(&mut text, "reproduced", self.reproduced)?;
@@ -98,7 +99,7 @@ impl KeptFailure<'_> {
             tables += &plan_table("original", original)?;
         }
         // The checksum is that of the plan as a reader gets it.
-        let file: RegressionFile = toml::from_str(&format!("{text}{tables}"))?;
+        let file = RegressionFile::parse(&format!("{text}{tables}"))?;
         add_key(&mut text, "measured_plan", checksum(&file.plan))?;
         Ok(text + &tables)
     }

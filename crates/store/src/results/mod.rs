@@ -25,6 +25,7 @@ use rashomon_report::GENERATOR;
 use rashomon_verdict::VerdictFile;
 use serde::Serialize;
 
+use crate::format;
 pub use clean::{Cleaning, Retention};
 pub use difference::first_different_line;
 pub use disk_space::{archive, disk_usage};
@@ -165,7 +166,11 @@ fn group(plan: &Plan) -> String {
 pub fn read_verdict(folder: &Path) -> Result<VerdictFile> {
     let path = folder.join("verdict.json");
     let text = fs::read(&path).with_context(|| format!("reading {}", path.display()))?;
-    serde_json::from_slice(&text).with_context(|| format!("{} is not a verdict", path.display()))
+    parse_verdict(&text, &path)
+}
+
+fn parse_verdict(json: &[u8], path: &Path) -> Result<VerdictFile> {
+    format::VERDICT.read(json).with_context(|| format!("{} is not a verdict that can be read", path.display()))
 }
 
 /// What happened in the rounds of the run in this folder. Empty if its observations can't be read.

@@ -11,7 +11,7 @@ use rashomon_report::Compared;
 use rashomon_verdict::VerdictFile;
 use rashomon_verdict::describe::duration;
 
-use crate::results::no_links;
+use crate::results::{no_links, parse_verdict};
 use crate::{Systems, plan_file};
 
 /// Runs that are compared with each other.
@@ -61,8 +61,7 @@ impl SavedRun {
     fn read(folder: &Path, systems: &dyn Systems) -> Result<Self> {
         let plan = read_run_plan(folder, systems)?;
         let path = folder.join("verdict.json");
-        let verdict =
-            serde_json::from_slice(&read(&path)?).with_context(|| format!("{} is not a verdict", path.display()))?;
+        let verdict = parse_verdict(&read(&path)?, &path)?;
         let history = read_run_history(folder, &ReadOptions::default())?;
         Ok(Self { folder: folder.to_owned(), name: name(&plan), plan, verdict, history })
     }
