@@ -4,9 +4,9 @@ use crate::{
     CampaignFile, CampaignFinding, CampaignPlan, CampaignRun, Expectation, FailureHistory, Outcome, Records, RunStatus,
     Shard, ShrunkRun, Stopped, Summary, annotations, detect_shard, group_seed, junit, markdown,
 };
-use rashomon_run::FileContent;
 use rashomon_search::shrink::Causes;
 use rashomon_search::{KnownFinding, KnownFindings, RunRecord};
+use rashomon_store::FileContent;
 use rashomon_verdict::statistics::OutcomeCounts;
 use rashomon_verdict::{Failure, KnownKind, LostWrites, Signature};
 
@@ -15,7 +15,7 @@ fn plan(expect: Expectation) -> CampaignPlan {
     let text = format!("[[runs]]\nsystem = 'redis'\ncount = 3\nexpect = '{}'", expect.name());
     let file = CampaignFile::parse(&text, "nightly.toml", 7).unwrap();
     CampaignPlan {
-        schema_version: CampaignPlan::SCHEMA_VERSION,
+        schema_version: rashomon_store::format::CAMPAIGN.version(),
         rashomon_version: "0.1.0".into(),
         name: "nightly".into(),
         file: Some("/nightly.toml".into()),

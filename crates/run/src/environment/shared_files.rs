@@ -11,8 +11,7 @@ use rashomon_install::Installer;
 use rashomon_node_files::{NodeFiles, RunPaths};
 use rashomon_plan::Plan;
 use rashomon_sandbox::{MountNamespace, Sandbox, is_in_virtual_time};
-
-use crate::loaded::FileNames;
+use rashomon_store::FileNames;
 
 /// Keeps the writes of the run away from the machine, except for those to `nodes_folder` and the outputs. Returns the files of clients.
 pub(super) fn separate_files(sandbox: &Sandbox, plan: &Plan, nodes_folder: &Path) -> Result<MountNamespace> {
