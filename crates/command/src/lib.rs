@@ -19,6 +19,7 @@ mod guard;
 mod limited;
 mod namespace;
 mod node_command;
+mod node_folder;
 mod opened;
 mod quote;
 mod restart_rule;
@@ -33,6 +34,7 @@ pub use guard::Guard;
 pub use limited::{LimitError, with_limits};
 pub use namespace::Namespace;
 pub use node_command::{NodeCommand, STARTED_MARKER};
+pub use node_folder::{open_log, replace_file};
 pub use opened::{
     AccessKind, FileAccess, ObservedChild, OpenedFiles, OpenedPath, Peer, TraceEvent, Tracer, observe_children,
     read_memory,

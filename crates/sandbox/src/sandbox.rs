@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::Write as _;
 use std::net::Ipv4Addr;
 use std::os::unix::process::CommandExt;
@@ -189,7 +189,7 @@ impl Sandbox {
         command: &NodeCommand,
         log: &Path,
     ) -> Result<ObservedChild, SandboxError> {
-        let file = OpenOptions::new().create(true).append(true).open(log);
+        let file = rashomon_command::open_log(log);
         let file = file.map_err(SandboxError::io(format!("write {}", log.display())))?;
         let doing = format!("start `{command}` beside {node}");
         let process = self.node(node)?.process(command, &file);

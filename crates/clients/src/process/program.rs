@@ -1,7 +1,7 @@
 //! A program of the user that runs beside the cluster: its command, its environment, and its end.
 
 use std::ffi::OsString;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -210,7 +210,7 @@ impl Program {
         if let Some(folder) = self.log.parent() {
             std::fs::create_dir_all(folder)?;
         }
-        let mut log = OpenOptions::new().create(true).append(true).open(&self.log)?;
+        let mut log = rashomon_command::open_log(&self.log)?;
         writeln!(log, "--- {}: {} ---", self.environment[0].1, self.name())?;
         Ok(log.into())
     }

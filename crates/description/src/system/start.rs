@@ -1,7 +1,7 @@
 //! How the nodes of a described system are started.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{ErrorKind, Write};
 use std::path::Path;
 
@@ -124,7 +124,7 @@ impl DescribedSystem {
         data: &Path,
     ) -> Result<NodeCommand, SystemError> {
         let file = data.with_file_name("processes.json");
-        fs::write(&file, serde_json::to_vec_pretty(processes)?)
+        rashomon_command::replace_file(&file, &serde_json::to_string_pretty(processes)?)
             .map_err(|error| format!("writing {}: {error}", file.display()))?;
         let argv = ["/proc/self/exe", "node", "processes", &file.to_string_lossy()].map(Into::into).into();
         let command =

@@ -1,6 +1,5 @@
 //! Sends the HTTP request of a fault.
 
-use std::fs::File;
 use std::io::Write;
 use std::path::Path;
 
@@ -42,7 +41,7 @@ pub(super) async fn send_and_log(step: &FaultRequest, log: &Path) -> Result<()> 
 /// Ignores errors: the fault has happened even if its log can't be written.
 pub(super) fn append_to_log(log: &Path, line: &str) {
     let line = format!("{line}\n");
-    let _ = File::options().create(true).append(true).open(log).and_then(|mut file| file.write_all(line.as_bytes()));
+    let _ = rashomon_command::open_log(log).and_then(|mut file| file.write_all(line.as_bytes()));
 }
 
 /// Returns the status and the start of the body.

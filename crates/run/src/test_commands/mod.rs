@@ -12,7 +12,6 @@ mod results;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::OpenOptions;
 use std::io::Write;
 use std::net::IpAddr;
 use std::ops::Range;
@@ -194,7 +193,7 @@ impl<'a> Tests<'a> {
             test.name,
             execution.output.trim_end()
         );
-        let log = OpenOptions::new().create(true).append(true).open(&config.log);
+        let log = rashomon_command::open_log(&config.log);
         log.and_then(|mut log| log.write_all(entry.as_bytes()))
             .with_context(|| format!("writing {}", config.log.display()))?;
         Ok(execution)

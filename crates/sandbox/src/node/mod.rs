@@ -10,7 +10,7 @@ mod process_table;
 mod tracer;
 
 use std::collections::BTreeSet;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -189,7 +189,9 @@ impl Node {
     /// Stores the command for all later starts.
     pub fn set_command(&self, command: NodeCommand) -> Result<(), SandboxError> {
         let file = self.shared.folder.join("command");
-        fs::write(&file, format!("{command}\n")).map_err(SandboxError::io(format!("write {}", file.display())))?;
+        let text = format!("{command}\n");
+        let written = rashomon_command::replace_file(&file, &text);
+        written.map_err(SandboxError::io(format!("write {}", file.display())))?;
         self.shared.lock().command = Some(command);
         Ok(())
     }
@@ -384,7 +386,7 @@ impl Shared {
     fn open_log(&self, mark: &str) -> Result<File, SandboxError> {
         let path = self.log_path();
         let open = || {
-            let mut log = OpenOptions::new().create(true).append(true).open(&path)?;
+            let mut log = rashomon_command::open_log(&path)?;
             writeln!(log, "--- {mark} ---")?;
             Ok(log)
         };
