@@ -1,6 +1,7 @@
 //! What identifies the bug behind a crash: the place in the code, and for a deliberate exit also its message without the data in it.
 //!
-//! An invalid access needs no more than its place. A deliberate exit often happens in a helper such as `die`, so it also has a caller.
+//! An invalid access needs no more than its place. A deliberate exit often happens in a helper such as `die`, so it also has the callers up to
+//! the function that has decided to give up.
 
 use memchr::memmem;
 
@@ -18,6 +19,23 @@ const SHORT_WORDS: [&str; 3] = ["no", "not", "EOF"];
 /// Messages are cut off, and the length of the data decides where.
 const MAX_WORDS: usize = 12;
 const SEPARATOR: &str = " < ";
+/// Parts of the names of functions that only end the program for their callers. A wrong match just adds one more caller.
+const HELPER_WORDS: [&str; 14] = [
+    "abort",
+    "assert",
+    "check",
+    "crash",
+    "die",
+    "ensure",
+    "exit",
+    "expect",
+    "fail",
+    "fatal",
+    "must",
+    "panic",
+    "terminate",
+    "verify",
+];
 
 /// A function on the stack of a compiled program.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -42,6 +60,12 @@ pub(crate) fn of_exit(exit: Exit, message: &str, frames: &[NativeFrame], constan
         _ => literal_words(message, constants),
     };
     let position = frames.first().and_then(NativeFrame::position);
+    let names = Vec::from_iter(frames.iter().map(|frame| frame.function.as_str()));
+    let helpers = count_helpers(&names);
+    if position.is_some() && exit.is_deliberate() && helpers > 0 {
+        let place = frames[helpers].position().unwrap_or_default();
+        return describe(&exit.to_string(), &message, &names[..=helpers], position) + &place;
+    }
     let location = native_location(&Vec::from_iter(frames.iter().map(|frame| frame.function.clone())), exit);
     let mut functions = Vec::from_iter(location.split_terminator(SEPARATOR));
     if position.is_some() && !exit.is_deliberate() {
@@ -53,7 +77,8 @@ pub(crate) fn of_exit(exit: Exit, message: &str, frames: &[NativeFrame], constan
 }
 
 pub(crate) fn of_trace(trace: &Trace, frames: &[NativeFrame], constants: &[Vec<u8>]) -> String {
-    let mut functions = trace.top_functions();
+    let mut functions = trace.own_functions();
+    functions.truncate(MAX_FRAMES.max(count_helpers(&functions) + 1));
     let logged = functions.first().copied();
     // The stack of the tracer begins in the code that has printed the trace.
     let mut native = frames.iter().skip_while(|frame| logged.is_some_and(|own| own != frame.function));
@@ -80,6 +105,12 @@ pub(crate) fn of_trace(trace: &Trace, frames: &[NativeFrame], constants: &[Vec<u
         None => message,
     };
     describe(&trace.normalized_kind(), &message, &functions, position)
+}
+
+/// The number of functions such as `fatal` and `check` at the top of a stack. Zero if it has nothing else.
+fn count_helpers(functions: &[&str]) -> usize {
+    let is_helper = |function: &str| HELPER_WORDS.iter().any(|word| function.to_lowercase().contains(word));
+    functions.iter().position(|function| !is_helper(function)).unwrap_or(0)
 }
 
 /// Whether the runtime has noticed the error, and not the program.

@@ -7,8 +7,8 @@ use crate::trace::find_traces;
 
 /// Java and Python print this before an exception that has ended a thread.
 pub(crate) const THREAD_EXIT: &str = "Exception in thread ";
-/// The exceptions of Java, JavaScript and Python that no fault explains.
-const PROGRAMMING_ERRORS: [&str; 13] = [
+/// The exceptions of C++, Java, JavaScript and Python that no fault explains.
+const PROGRAMMING_ERRORS: [&str; 17] = [
     "AssertionError",
     "AttributeError",
     "ClassCastException",
@@ -22,6 +22,10 @@ const PROGRAMMING_ERRORS: [&str; 13] = [
     "TypeError",
     "UnboundLocalError",
     "ZeroDivisionError",
+    "std::bad_function_call",
+    "std::bad_optional_access",
+    "std::bad_variant_access",
+    "std::out_of_range",
 ];
 
 /// Whether `log` begins with the end of a thread that a fault may have caused. Many servers let the thread of a broken connection die.
@@ -37,7 +41,7 @@ pub fn is_tolerable_thread_exit(log: &str) -> bool {
 /// Whether the [cause](crate::Crash::cause) of a stack trace is an exception that no fault explains.
 #[must_use]
 pub fn is_programming_error(cause: &str) -> bool {
-    let exception = cause.split([':', ' ']).next().unwrap_or_default();
+    let exception = cause.split(' ').next().unwrap_or_default().trim_end_matches(':');
     PROGRAMMING_ERRORS.iter().any(|error| exception.ends_with(error))
 }
 

@@ -170,10 +170,30 @@ fn a_fingerprint_has_the_place_and_the_message_without_its_data() {
     let frames = [("die", 2), ("load", 9), ("main", 1)];
     for data in ["", "qwhzkkpt", "x", "apple pie", "7f \u{fffd}k?"] {
         let log = format!("fatal: torn record near {data}\n");
-        assert_eq!(fingerprint(&log, ABORT, &frames), "SIGABRT: torn record near at die+2 < load");
+        assert_eq!(fingerprint(&log, ABORT, &frames), "SIGABRT: torn record near at die+2 < load+9");
     }
-    assert_eq!(fingerprint("fatal: the index is full\n", ABORT, &frames), "SIGABRT: index full at die+2 < load");
+    assert_eq!(fingerprint("fatal: the index is full\n", ABORT, &frames), "SIGABRT: index full at die+2 < load+9");
     assert_eq!(fingerprint("fatal: the index is full\n", SEGFAULT, &frames), "SIGSEGV at die+2");
+}
+
+#[test]
+fn callers_of_nested_helpers_have_their_own_fingerprints() {
+    for exit in [ABORT, Code(1)] {
+        let of = |caller, outermost| {
+            let frames = [("terminate", 0), ("fatal", 1), ("check", 1), caller, (outermost, 1)];
+            fingerprint("fatal: the index is full\n", exit, &frames)
+        };
+        assert_ne!(of(("put", 3), "serve"), of(("get", 3), "serve"));
+        assert_ne!(of(("put", 3), "serve"), of(("put", 4), "serve"));
+        assert_eq!(of(("put", 3), "serve"), of(("put", 3), "replay"));
+    }
+}
+
+#[test]
+fn only_a_programming_error_of_cpp_is_a_defect() {
+    let log = |class| format!("terminate called after throwing an instance of 'std::{class}'\n  what():  map::at\n");
+    assert_eq!(Defect::of_exit(&log("out_of_range"), ABORT), Some(Defect::RuntimeError));
+    assert_eq!(Defect::of_exit(&log("system_error"), ABORT), None);
 }
 
 #[test]

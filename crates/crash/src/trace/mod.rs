@@ -126,13 +126,18 @@ impl Trace {
         Some(&frame.function)
     }
 
-    /// The innermost functions of the program itself, or else of its libraries.
-    pub(crate) fn top_functions(&self) -> Vec<&str> {
+    /// The functions of the program itself, or else of its libraries. The innermost is first.
+    pub(crate) fn own_functions(&self) -> Vec<&str> {
         let has_own_frames = self.frames.iter().any(|frame| !frame.is_library);
         let frames = self.frames.iter().filter(|frame| !(has_own_frames && frame.is_library));
         let mut functions: Vec<&str> = frames.map(|frame| truncated(&frame.function, MAX_NAME_CHARS)).collect();
         // The depth of a recursion depends on the data.
         functions.dedup();
+        functions
+    }
+
+    fn top_functions(&self) -> Vec<&str> {
+        let mut functions = self.own_functions();
         functions.truncate(MAX_FRAMES);
         functions
     }
