@@ -74,7 +74,9 @@ fn the_steps_of_a_run_are_limited() {
 
 #[test]
 fn polling_by_design_and_a_long_start_are_no_loops() {
-    for (mode, faults) in [("polling", "--nemesis none --time-limit 8s"), ("long-start", ONE_KILL)] {
+    for (mode, faults) in
+        [("polling", "--nemesis none --time-limit 8s"), ("long-start", ONE_KILL), ("long-scan", ONE_KILL)]
+    {
         let Some(run) = run(mode, &format!("{SIMULATED} {faults}")) else { return };
         run.expect_verdict("valid", 0);
     }

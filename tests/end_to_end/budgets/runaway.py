@@ -9,6 +9,7 @@ log, disk, memory
 verbose          logs 100 kB for each request
 polling          one thread never waits, from the start
 long-start       after a restart, it reads a large file in tiny pieces
+long-scan        after a restart, it looks for very many files
 token            logs a random number, which depends on the seed
 NUMBER           computes for a long time in each request, unless that is its random number
 """
@@ -106,6 +107,9 @@ if MODE == "background-retry" and is_restart:
     start(open_snapshot)
 if MODE == "long-start" and is_restart:
     read_index()
+if MODE == "long-scan" and is_restart:
+    for number in range(LONG_START_READS):
+        os.access(f"/usr/segment-{number}", os.F_OK)
 if MODE in ["log", "disk", "memory"]:
     start(grow)
 if MODE == "token":

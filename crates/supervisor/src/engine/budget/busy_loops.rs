@@ -1,7 +1,8 @@
 //! Recognizes a thread that keeps making system calls, but neither waits nor gets anything done.
 //!
 //! The scheduler ends the turn of such a thread after a fixed number of calls. A turn is useful if the thread has moved data in it:
-//! to another program, or at a new position in a file. Writing to the log is not useful, and neither is a call that finds nothing.
+//! to another program, or at a new position in a file. So is a look at a new path. Writing to the log is not useful, and
+//! neither is a call that finds nothing.
 
 use std::collections::BTreeSet;
 use std::os::fd::RawFd;
@@ -15,6 +16,7 @@ use rashomon_core::Time;
 use crate::engine::Supervisor;
 use crate::engine::calls::{Call, FileId, is_recorded, nr};
 use crate::engine::clock::after;
+use crate::engine::memory::Ptr;
 use crate::engine::scheduler::CALLS_PER_TURN;
 
 /// A node has rested if no thread has used up a turn for this long. It is above the longest pause between two turns.
@@ -39,6 +41,7 @@ pub(in crate::engine) struct BusyLoop {
     has_rested_at: Time,
     /// Each with the offset of its file, and the one in the arguments of the call.
     positions: BTreeSet<(FileId, u64, u64)>,
+    paths: BTreeSet<Vec<u8>>,
     samples: u32,
     busy_samples: u32,
     /// What a node does after the first fault is not known to be normal.
@@ -66,7 +69,7 @@ impl Supervisor {
     pub(in crate::engine) fn look_for_progress(&mut self, call: &Call) {
         let Some(thread) = self.threads.get_mut(&call.thread).filter(|thread| thread.is_busy()) else { return };
         thread.lookups = thread.lookups.saturating_add(u32::from(!is_recorded(call.number)));
-        if !thread.is_useful && self.moves_data(call) {
+        if !thread.is_useful && (self.moves_data(call) || self.names_new_path(call)) {
             self.note_progress(call.thread);
         }
     }
@@ -107,6 +110,22 @@ impl Supervisor {
             libc::S_IFIFO | libc::S_IFSOCK => self.socket_of(&file).is_none(),
             _ => false,
         }
+    }
+
+    /// A recovery may look at very many files without reading any.
+    fn names_new_path(&mut self, call: &Call) -> bool {
+        let [first, second, ..] = call.registers.arguments();
+        let address = match call.number {
+            nr::stat | nr::lstat | nr::access | nr::open | nr::unlink => first,
+            nr::newfstatat | nr::statx | nr::faccessat | nr::faccessat2 | nr::openat | nr::unlinkat => second,
+            _ => return false,
+        };
+        let path = call.memory.read_string(Ptr::new(address));
+        let paths = &mut self.host_mut(call.host).spending.busy_loop.paths;
+        if paths.len() >= MAX_POSITIONS {
+            paths.clear();
+        }
+        paths.insert(path)
     }
 
     /// The thread has made this many calls without a wait.
