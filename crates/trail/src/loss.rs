@@ -328,9 +328,18 @@ enum Origin {
     /// That write may no longer be made durable: a failed sync drops the pages.
     FailedSync,
     /// Another file has taken the name. A power loss may bring back the old one.
-    Rename { was_durable: bool },
+    Rename { replaced: ReplacedFile },
     /// The file was emptied, and written again.
     Rewrite,
+}
+
+/// The state of the value in a file when another one took its name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReplacedFile {
+    Durable,
+    UnsyncedWrite,
+    /// It had replaced an earlier file itself.
+    UnsyncedReplacement,
 }
 
 /// What is known about the file of a call.
@@ -372,14 +381,17 @@ impl<'a> HoldingFile<'a> {
         }
         match &call.change {
             FileChange::Rename { to } if is_own => self.path = to,
-            // A recovery routinely replaces and removes files, also after it has missed the value.
-            FileChange::Rename { to } if to == self.path && !is_recovering => {
-                self.removal = (!has_value).then(|| LossCause::Removal(pattern()));
-                self.origin = Origin::Rename { was_durable: self.is_durable };
-                self.is_durable = is_synced;
-            }
-            FileChange::Rename { to } if to == self.path && has_value => {
-                self.origin = Origin::Rename { was_durable: self.is_durable };
+            FileChange::Rename { to } if to == self.path => {
+                // A recovery routinely replaces and removes files, also after it has missed the value.
+                if !is_recovering {
+                    self.removal = (!has_value).then(|| LossCause::Removal(pattern()));
+                }
+                let replaced = match self.origin {
+                    _ if self.is_durable => ReplacedFile::Durable,
+                    Origin::Rename { .. } => ReplacedFile::UnsyncedReplacement,
+                    _ => ReplacedFile::UnsyncedWrite,
+                };
+                self.origin = Origin::Rename { replaced };
                 self.is_durable = is_synced;
             }
             _ if !is_own => {}
@@ -409,7 +421,8 @@ impl<'a> HoldingFile<'a> {
     /// The cause, if this effect of a power loss has hit the value.
     fn lose(&mut self, lost: &Loss) -> Option<LossCause> {
         let pattern = file_pattern(self.path);
-        if self.removal.is_some() && self.origin != Origin::Rewrite {
+        // A new file also lacks a value that was overwritten. Its loss then takes the newer value, too.
+        if self.removal.is_some() && matches!(self.origin, Origin::Write { .. } | Origin::FailedSync) {
             return None;
         }
         // A torn record also ends the log for those behind it.
@@ -426,11 +439,14 @@ impl<'a> HoldingFile<'a> {
             {
                 None
             }
-            (Loss::Replacement, Origin::Rename { was_durable: true }) => {
+            (Loss::Replacement, Origin::Rename { replaced: ReplacedFile::Durable }) => {
                 self.is_durable = true;
                 None
             }
-            (Loss::Replacement, Origin::Rename { was_durable: false }) => Some(LossCause::UnsyncedWrite(pattern)),
+            (Loss::Replacement, Origin::Rename { replaced: ReplacedFile::UnsyncedWrite }) => {
+                Some(LossCause::UnsyncedWrite(pattern))
+            }
+            (Loss::Replacement, Origin::Rename { .. }) => Some(LossCause::UnsyncedReplacement(pattern)),
             (Loss::Creation | Loss::Replacement, _) if self.is_durable => Some(LossCause::UnsyncedName(pattern)),
             (_, Origin::Write { .. } | Origin::FailedSync) => Some(LossCause::UnsyncedWrite(pattern)),
             (_, Origin::Rename { .. }) => Some(LossCause::UnsyncedReplacement(pattern)),

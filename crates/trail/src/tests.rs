@@ -256,3 +256,18 @@ fn the_clean_up_of_a_recovery_is_not_the_cause_of_a_loss() {
     let restart = on_n1(66, Action::Start { text: String::new() });
     assert_eq!(loss_after(vec![empty(35), undone, restart, empty(67), remove(68)]), not_recovered);
 }
+
+#[test]
+fn an_unsynced_replacement_is_the_cause_even_if_it_does_not_show_the_value() {
+    let replace = |ms| {
+        let write = FileChange::Write { offset: Some(0), is_synchronous: false, content: Content::whole(b"r1=4") };
+        [call(ms, "next", write, None), call(ms, "next", FileChange::Rename { to: "log".into() }, None)]
+    };
+    let lose = |lost| [on_n1(65, Action::Loss { path: "log".into(), lost })];
+    let expected = LostAt::File(LossCause::UnsyncedReplacement("log".into()));
+    for ms in [35, 62] {
+        let emptied = lose(Loss::Length { before: 4, after: 0 });
+        assert_eq!(loss_after([&replace(ms)[..], &emptied].concat()), expected);
+    }
+    assert_eq!(loss_after([&replace(35)[..], &replace(62), &lose(Loss::Replacement)].concat()), expected);
+}
