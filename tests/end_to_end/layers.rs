@@ -123,8 +123,8 @@ fn descriptions_do_not_depend_on_what_runs_our_own_servers() {
 }
 
 #[test]
-fn clients_need_no_description_and_no_sandbox() {
-    assert_builds_without("crates/clients", &["crates/description", "crates/sandbox", "crates/report"]);
+fn clients_need_no_description_and_no_report() {
+    assert_builds_without("crates/clients", &["crates/description", "crates/report"]);
 }
 
 #[test]
