@@ -33,7 +33,7 @@ pub struct Options {
     pub node_folders: PathBuf,
     /// After this real time, the first process is asked to end the run. Such a run can't be repeated.
     pub real_time_limit: Option<Duration>,
-    /// Whether it may then still do its last checks. Otherwise the run ends as if its budget were spent.
+    /// Whether it may then still do its last checks, for a limited number of steps. Otherwise the run ends as if its budget were spent.
     pub may_wind_down: bool,
     /// The processor time that a thread may use between two system calls, and the real time that it may wait in one.
     pub spin_limit: Duration,

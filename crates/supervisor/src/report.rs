@@ -26,6 +26,8 @@ pub struct Report {
     pub overrun: Option<Overrun>,
     /// Whether it has reached [`Options::real_time_limit`](crate::Options::real_time_limit).
     pub is_cut_off: bool,
+    /// Whether it then did not end by itself, so that its last checks may be missing.
+    pub is_abandoned: bool,
     /// The same for two runs only if they did the same.
     pub hash: RunHash,
     /// It shows where two runs begin to differ.

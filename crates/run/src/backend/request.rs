@@ -49,7 +49,8 @@ pub struct RunRequest {
 pub struct Deadline {
     /// In real time.
     pub at: Instant,
-    /// Set if the search needs the verdict of this run. It is then not cut off. In virtual time, it skips to its last checks at this time.
+    /// Set if the search needs the verdict of this run. In virtual time, it skips to its last checks at this time, and is only
+    /// cut off if those are very expensive. In real time, it is never cut off.
     pub wind_down_at: Option<Instant>,
 }
 

@@ -156,7 +156,9 @@ fn simulate_from(
         Ending::Exited { status: 0 } => {
             serde_json::from_str(&observations).context("reading the results of the controller")?
         }
-        Ending::Exited { .. } | Ending::OverBudget if report.overrun.is_some() || children.is_cut_off() => {
+        Ending::Exited { .. } | Ending::OverBudget
+            if report.overrun.is_some() || report.is_abandoned || children.is_cut_off() =>
+        {
             UncheckedRun::default()
         }
         // The copy may be to blame, for example with a stale PID file. A run that ages its own data also restarts the nodes.
@@ -211,7 +213,7 @@ fn simulate_from(
 fn add_observations(unchecked: &mut UncheckedRun, report: &mut Report, plan: &Plan, options: &RunOptions) {
     unchecked.overrun = report.overrun.take();
     let observed = &mut unchecked.observed;
-    if report.is_cut_off && options.wind_down_at.is_none() {
+    if report.is_abandoned || (report.is_cut_off && options.wind_down_at.is_none()) {
         observed.harness_error = Some("the time of the search was up".into());
         // The rest of their overtime might have shown that the server is only slow.
         for stall in observed.stalls.iter_mut().filter(|stall| stall.is_ongoing && stall.end.is_none()) {

@@ -60,12 +60,14 @@ impl Supervisor {
                 let _ = disk.unmount();
             }
         }
+        let is_abandoned = self.spending.is_abandoned;
         let (overrun, is_cut_off) = self.spending.finish();
         Report {
             ending,
             ended_at,
             overrun,
             is_cut_off,
+            is_abandoned,
             hash: self.trace.hash,
             trace: self.trace,
             events,

@@ -20,6 +20,8 @@ const JOB: &str = "SUPERVISED_JOB";
 const REPORT: &str = "SUPERVISED_REPORT";
 /// An argument of Python that starts with this chooses the behaviors of the kernel.
 const KERNEL_ARGUMENT: &str = "kernel-behavior=";
+/// With this argument of Python, the real time is up from the start, and the run may wind down.
+const WIND_DOWN_ARGUMENT: &str = "wind-down";
 
 /// It only does something in a process of [`run`].
 #[test]
@@ -30,7 +32,10 @@ fn supervise_the_job() {
     let seed = arguments.next().unwrap().parse().unwrap();
     let spin_limit = Duration::from_millis(arguments.next().unwrap().parse().unwrap());
     let kernel = job.lines().find_map(|line| line.strip_prefix(KERNEL_ARGUMENT)).unwrap_or("none").parse().unwrap();
-    let options = Options { spin_limit, kernel, records_events: true, ..Options::new(seed) };
+    let may_wind_down = job.lines().any(|line| line == WIND_DOWN_ARGUMENT);
+    let real_time_limit = may_wind_down.then_some(Duration::ZERO);
+    let options =
+        Options { spin_limit, kernel, real_time_limit, may_wind_down, records_events: true, ..Options::new(seed) };
     let mut files = PrivateFiles::default();
     files.keep_named_in(&job);
     files.mount().unwrap();
@@ -112,4 +117,15 @@ fn a_program_that_makes_system_calls_but_lets_no_time_pass_ends_the_run() {
     let Some((report, printed)) = run_with_spin_limit(1, 300, &["-c", program]) else { return };
     assert!(matches!(report.ending, Ending::Overloaded { seconds: 3.., .. }), "{}: {printed}", report.ending);
     assert!(report.ending.to_string().contains("python"), "{}", report.ending);
+}
+
+#[test]
+fn a_run_that_winds_down_is_abandoned_if_that_takes_too_many_steps() {
+    for (calls, is_abandoned) in [(30_000, false), (210_000, true)] {
+        let program = format!("import select\nfor _ in range({calls}): select.select([], [], [], 0)");
+        let program = format!("exec({program:?})");
+        let Some((report, printed)) = run(1, &["-c", &program, WIND_DOWN_ARGUMENT]) else { return };
+        assert!(report.is_cut_off, "{}: {printed}", report.ending);
+        assert_eq!(report.is_abandoned, is_abandoned, "{}: {printed}", report.ending);
+    }
 }

@@ -30,6 +30,8 @@ const STEPS_PER_FILE_CHECK: u64 = 20_000;
 const STEPS_PER_DEADLINE_CHECK: u64 = 64;
 /// After the deadline, the waits of the first process get this many steps to notice it.
 const STEPS_AFTER_DEADLINE: u64 = 20_000;
+/// The same if the run may wind down: about ten CPU seconds for its last checks.
+const STEPS_TO_WIND_DOWN: u64 = 200_000;
 /// The first process has this many steps to end the run. Its clients may be the ones that loop.
 const STEPS_TO_END: u64 = 1_000_000;
 /// Enough for several laps of a loop.
@@ -46,6 +48,8 @@ pub(super) struct Spending {
     deadline: Option<Instant>,
     /// The step at which the deadline had passed.
     cut_at: Option<u64>,
+    /// Whether it has also used up its steps after the deadline.
+    pub(super) is_abandoned: bool,
     spent_at: Option<u64>,
     overrun: Option<Overrun>,
     suspect: Option<Suspect>,
@@ -217,13 +221,15 @@ impl Supervisor {
 
     fn check_deadline(&mut self) {
         let Spending { steps, deadline, cut_at, pressure, .. } = self.spending;
+        let grace = if self.options.may_wind_down { STEPS_TO_WIND_DOWN } else { STEPS_AFTER_DEADLINE };
         match cut_at {
             None if pressure < Pressure::Spent && deadline.is_some_and(|deadline| Instant::now() >= deadline) => {
                 self.spending.cut_at = Some(steps);
                 self.raise_pressure(Pressure::OutOfTime);
             }
-            Some(cut_at) if steps >= cut_at + STEPS_AFTER_DEADLINE && !self.options.may_wind_down => {
-                self.raise_pressure(Pressure::Spent)
+            Some(cut_at) if pressure < Pressure::Spent && steps >= cut_at + grace => {
+                self.spending.is_abandoned = true;
+                self.raise_pressure(Pressure::Spent);
             }
             None | Some(_) => {}
         }
