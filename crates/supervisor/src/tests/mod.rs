@@ -121,7 +121,7 @@ fn a_program_that_makes_system_calls_but_lets_no_time_pass_ends_the_run() {
 
 #[test]
 fn a_run_that_winds_down_is_abandoned_if_that_takes_too_many_steps() {
-    for (calls, is_abandoned) in [(30_000, false), (210_000, true)] {
+    for (calls, is_abandoned) in [(30_000, false), (90_000, true)] {
         let program = format!("import select\nfor _ in range({calls}): select.select([], [], [], 0)");
         let program = format!("exec({program:?})");
         let Some((report, printed)) = run(1, &["-c", &program, WIND_DOWN_ARGUMENT]) else { return };

@@ -30,8 +30,8 @@ const STEPS_PER_FILE_CHECK: u64 = 20_000;
 const STEPS_PER_DEADLINE_CHECK: u64 = 64;
 /// After the deadline, the waits of the first process get this many steps to notice it.
 const STEPS_AFTER_DEADLINE: u64 = 20_000;
-/// The same if the run may wind down: about ten CPU seconds for its last checks.
-const STEPS_TO_WIND_DOWN: u64 = 200_000;
+/// The same if the run may wind down: up to about ten CPU seconds for its last checks.
+const STEPS_TO_WIND_DOWN: u64 = 80_000;
 /// The first process has this many steps to end the run. Its clients may be the ones that loop.
 const STEPS_TO_END: u64 = 1_000_000;
 /// Enough for several laps of a loop.
