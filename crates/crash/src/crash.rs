@@ -1,6 +1,6 @@
 //! Decides which part of a log explains the end of its process.
 
-use crate::error_line::{is_exit_notice, last_error, message_of};
+use crate::error_line::{is_exit_notice, last_error, message_of, only_announce_exit};
 use crate::exit::Exit;
 use crate::fingerprint::{self, NativeFrame};
 use crate::normalize::{clean_line, clean_lines};
@@ -65,7 +65,9 @@ impl Crash {
             None => exit.to_string(),
         };
         let report = error_line.map(report_from).unwrap_or_default();
-        let reason = Reason::Message(message.unwrap_or_default());
+        // All failed starts of a server may end with the same line. Only the trace before it tells them apart.
+        let caught = traces.last().filter(|_| exit.is_deliberate() && only_announce_exit(&lines[start..]));
+        let reason = caught.cloned().map_or_else(|| Reason::Message(message.unwrap_or_default()), Reason::Trace);
         Self {
             cause,
             fingerprint: None,

@@ -23,6 +23,9 @@ static EXIT_NOTICE: LazyLock<Regex> = LazyLock::new(|| {
         r"|\(core dumped\)|^Node\.js v|^\(Use `node ",
     ))
 });
+/// It has the prefix of a logger, and is often the only error after the trace that explains it.
+static LOGGED_EXIT: LazyLock<Regex> =
+    LazyLock::new(|| regex(r"(?i)\bexiting( \w+)? with (exit )?(code|status):? \d+\W*$"));
 /// The message and the error of a line in JSON or logfmt.
 static MESSAGE_FIELD: LazyLock<Regex> =
     LazyLock::new(|| regex(r#"\b(?:msg|message|err|error)(?:": ?|=)"((?:[^"\\]|\\.)*)""#));
@@ -34,6 +37,13 @@ static LOGGER_TAG: LazyLock<Regex> = LazyLock::new(|| regex(r"(^|\s)\[([A-Za-z][
 /// Whether a line says at most that the process ends, and not why.
 pub(crate) fn is_exit_notice(line: &str) -> bool {
     line.is_empty() || EXIT_NOTICE.is_match(line)
+}
+
+/// Whether these last lines of a log announce an exit, and give no reason for it.
+pub(crate) fn only_announce_exit(lines: &[String]) -> bool {
+    let is_announcement = |line: &String| LOGGED_EXIT.is_match(line);
+    let gives_no_reason = |line: &String| is_announcement(line) || is_exit_notice(line) || is_routine(line);
+    lines.len() <= MAX_DISTANCE && lines.iter().any(is_announcement) && lines.iter().all(gives_no_reason)
 }
 
 /// The index of the line from `start` on that most likely explains the exit.

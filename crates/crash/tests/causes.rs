@@ -190,6 +190,21 @@ fn callers_of_nested_helpers_have_their_own_fingerprints() {
 }
 
 #[test]
+fn a_logged_exit_has_the_fingerprint_of_the_trace_before_it() {
+    let of = |method: &str, later: &str| {
+        let trace = format!("java.io.IOException: broken file\n\tat kv.Log.{method}(Log.java:3)\n");
+        fingerprint(
+            &format!("{trace}3 [main] {later}\n3 [main] ERROR kv.Main - Exiting JVM with code 1\n"),
+            Code(1),
+            &[],
+        )
+    };
+    assert_eq!(of("open", "INFO audit is off"), "IOException: broken file at Log.open");
+    assert_ne!(of("open", "INFO audit is off"), of("replay", "INFO audit is off"));
+    assert_eq!(of("open", "ERROR the port is taken"), of("replay", "ERROR the port is taken"));
+}
+
+#[test]
 fn only_a_programming_error_of_cpp_is_a_defect() {
     let log = |class| format!("terminate called after throwing an instance of 'std::{class}'\n  what():  map::at\n");
     assert_eq!(Defect::of_exit(&log("out_of_range"), ABORT), Some(Defect::RuntimeError));
