@@ -100,7 +100,8 @@ impl Format {
         let Some(migrations) = finished_steps.and_then(|steps| self.migrations.get(usize::try_from(steps).ok()?..))
         else {
             let writer = document.get("rashomon_version").and_then(Value::as_str).map(Into::into);
-            let (oldest, newest) = (self.oldest_version, self.version());
+            let oldest = self.oldest_version;
+            let newest = self.version();
             return Err(FormatError::OtherVersion { key, version, oldest, newest, writer });
         };
         for migrate in migrations {
