@@ -55,6 +55,11 @@ impl Run<'_> {
         self.stop.is_requested() || self.is_stalled.get() || !self.cluster.unexpected_exits().is_empty()
     }
 
+    /// Whether a round has proven that a connected majority stalls. Each proof of a liveness failure takes `ready_s`, and one is enough.
+    pub(crate) fn has_stalled_majority(&self) -> bool {
+        self.round_log.borrow().stalled_majority.is_some()
+    }
+
     /// One reader for each node that receives the final reads.
     pub(crate) fn readers(&self) -> Result<Vec<RunClient>> {
         let client_nodes = self.plan.layout().client_nodes.into_iter().filter(|node| !self.watch.is_retired(*node));

@@ -18,6 +18,8 @@ use crate::context::{POLL_INTERVAL, Run};
 
 /// How long a cluster may take to recover after a server ended by itself, or after Ctrl-C.
 const BROKEN_DEADLINE: Duration = Duration::from_secs(3);
+/// After a stalled majority, the final reads may still show lost writes. They wait for this many slow failovers.
+const FAILOVERS_AFTER_STALL: u32 = 3;
 /// How long an acknowledged write may stay invisible.
 const RETURN_DEADLINE: Duration = Duration::from_secs(10);
 /// The time limit for one call that shows whether a node has unfinished work.
@@ -137,8 +139,8 @@ impl<'a> Recovery<'a> {
         loop {
             run.cluster.repair_damaged(false)?;
             let is_settled = run.watch.is_settled();
-            if run.is_broken() {
-                self.deadline = self.deadline.min(started_at + BROKEN_DEADLINE);
+            if let Some(short_limit) = short_limit(run) {
+                self.deadline = self.deadline.min(started_at + short_limit);
             }
             // If the health probes never agree, requests show whether they are right.
             if is_settled || started_at.elapsed() > limit / 2 {
@@ -151,7 +153,7 @@ impl<'a> Recovery<'a> {
                     problem.details += overload::ADVICE;
                     problem.is_violation = false;
                 }
-                if run.is_broken() {
+                if short_limit(run).is_some() {
                     let reason =
                         "the wait was cut short, because a server had ended or stalled, or the run was stopped";
                     problem = NotRecovered { is_violation: false, ..violation(reason, String::new()) };
@@ -428,6 +430,14 @@ impl<'a> Recovery<'a> {
             ""
         }
     }
+}
+
+/// `None` unless a full wait would add nothing to the verdict.
+fn short_limit(run: &Run<'_>) -> Option<Duration> {
+    if run.is_broken() {
+        return Some(BROKEN_DEADLINE);
+    }
+    run.has_stalled_majority().then(|| Duration::from_millis(run.plan.default_failover_ms()) * FAILOVERS_AFTER_STALL)
 }
 
 /// Whether final reads may begin: no node has unfinished work.

@@ -70,7 +70,8 @@ impl Run<'_> {
         let mut limits = Limits::of(self.plan);
         loop {
             // Such a node may never come back. The next phase deals with it.
-            if !self.cluster.unexpected_exits().is_empty() || !self.cluster.damaged_nodes().is_empty() {
+            let has_lost_node = !self.cluster.unexpected_exits().is_empty() || !self.cluster.damaged_nodes().is_empty();
+            if has_lost_node || self.has_stalled_majority() {
                 limits.cluster = limits.cluster.min(limits.node);
             }
             let settled_at = self.watch.settled_at();

@@ -20,13 +20,8 @@ impl Player<'_> {
         // A busy machine may be the reason in real time.
         let is_promised =
             plan.system.info().majority_serves && plan.environment().controls_time() && accepts_all_writes;
-        // Each proof takes `ready_s`, and one is enough.
-        let needs_proof = is_promised && !self.has_stalled_majority() && !self.is_over();
+        let needs_proof = is_promised && !self.run.has_stalled_majority() && !self.is_over();
         needs_proof && self.has_written && !self.has_lasting_faults && self.has_clean_majority()
-    }
-
-    pub(super) fn has_stalled_majority(&self) -> bool {
-        self.run.round_log.borrow().stalled_majority.is_some()
     }
 
     /// A node that can still send or receive may disturb the others, which few systems promise to survive.
