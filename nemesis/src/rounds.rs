@@ -4,6 +4,7 @@
 //! does not exist is skipped, and every wait has a bound.
 
 use std::fmt;
+use std::num::NonZeroU16;
 
 use rashomon_core::{NodeId, Rng};
 use serde::{Deserialize, Serialize};
@@ -74,6 +75,8 @@ pub enum RoundStep {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         node: Option<NodeName>,
         timeout: Delay,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        writes: Option<NonZeroU16>,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         optional: bool,
     },
@@ -222,13 +225,28 @@ impl Round {
     ///
     /// Log lines count at all nodes. They and file operations count from the beginning of the previous step. If that is a clean stop, the node is killed at the operation.
     pub fn await_event(&mut self, event: Event, node: &NodeName, timeout: Delay) {
-        self.steps.push(RoundStep::AwaitEvent { event, node: Some(node.clone()), timeout, optional: false });
+        self.steps.push(RoundStep::AwaitEvent {
+            event,
+            node: Some(node.clone()),
+            timeout,
+            writes: None,
+            optional: false,
+        });
     }
 
     /// Waits for an event at any connected node, and gives that node a name. Without the event, the steps with this name are skipped.
     pub fn await_anywhere(&mut self, name: &str, event: Event, timeout: Delay) -> NodeName {
-        self.steps.push(RoundStep::AwaitEvent { event, node: None, timeout, optional: true });
+        self.steps.push(RoundStep::AwaitEvent { event, node: None, timeout, writes: None, optional: true });
         self.pick(name, NodeChoice::Source)
+    }
+
+    /// Lets the last wait for an event send up to this many writes, to the node that served the last awaited request. They end with
+    /// the event, so a threshold that is near costs few of them.
+    pub fn write_during_wait(&mut self, count: u16) {
+        let last_wait = self.steps.iter_mut().rfind(|step| matches!(step, RoundStep::AwaitEvent { .. }));
+        if let Some(RoundStep::AwaitEvent { writes, .. }) = last_wait {
+            *writes = NonZeroU16::new(count);
+        }
     }
 
     /// Lets time pass.

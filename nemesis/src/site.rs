@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{CountedOperations, Event};
 
 const LOG_PREFIX: &str = "log:";
+pub(crate) const CODE_PREFIX: &str = "code:";
 
 /// A point in the work of a server. Its name is the same on all nodes, and in all runs.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -17,10 +18,12 @@ pub enum Site {
     File(String),
     /// After a log line with this text.
     Log(String),
+    /// In the function with this name. Only one thread waits there, so the others can act on its unfinished work.
+    Code(String),
 }
 
 impl Site {
-    /// The event that stops a node at this site. `number` only counts file operations: a wait for a line ends at the next one.
+    /// The event that stops a node at this site. `number` only counts file operations: the other waits end at the next visit.
     #[must_use]
     pub fn event(&self, number: NonZeroU16, is_held: bool) -> Event {
         match self {
@@ -28,6 +31,7 @@ impl Site {
                 Event::FileOperation { number: Some(number), is_held, counted: CountedOperations::Kind(name.clone()) }
             }
             Self::Log(text) => Event::Log(text.clone()),
+            Self::Code(function) => Event::Code(function.clone()),
         }
     }
 
@@ -37,6 +41,7 @@ impl Site {
         match event {
             Event::FileOperation { counted: CountedOperations::Kind(name), .. } => Some(Self::File(name.clone())),
             Event::Log(text) => Some(Self::Log(text.clone())),
+            Event::Code(function) => Some(Self::Code(function.clone())),
             _ => None,
         }
     }
@@ -47,15 +52,17 @@ impl fmt::Display for Site {
         match self {
             Self::File(name) => f.write_str(name),
             Self::Log(text) => write!(f, "{LOG_PREFIX}{text}"),
+            Self::Code(function) => write!(f, "{CODE_PREFIX}{function}"),
         }
     }
 }
 
 impl From<String> for Site {
     fn from(name: String) -> Self {
-        match name.strip_prefix(LOG_PREFIX) {
-            Some(text) => Self::Log(text.into()),
-            None => Self::File(name),
+        match (name.strip_prefix(LOG_PREFIX), name.strip_prefix(CODE_PREFIX)) {
+            (Some(text), _) => Self::Log(text.into()),
+            (_, Some(function)) => Self::Code(function.into()),
+            (None, None) => Self::File(name),
         }
     }
 }

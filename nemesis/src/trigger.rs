@@ -7,6 +7,8 @@ use std::str::FromStr;
 use rashomon_core::{HoldOptions, HoldSites, Rng};
 use serde::{Deserialize, Serialize};
 
+use crate::site::CODE_PREFIX;
+
 /// Before a crash in the middle of some code, other threads should have time to save what they see.
 const HOLD_DURATIONS_US: [u32; 4] = [30_000, 250_000, 250_000, 500_000];
 /// The files alone are often enough.
@@ -59,6 +61,8 @@ impl Trigger {
 pub enum Event {
     /// The node has written this text to its log.
     Log(String),
+    /// One thread of the node is held at the start of the function with this name, and has been for some time.
+    Code(String),
     /// The node becomes the leader after another one.
     LeaderChange,
     /// The node has finished its last start, and a request has succeeded since then. That may already be true when the wait begins.
@@ -113,7 +117,7 @@ pub enum CountedOperations {
 /// The text is not an [`Event`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, file-operation:N, held-file-operation:N, file-site:N, after-sync, after-burst, after-response, or a variant of the fault hold, such as hold:file"
+    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, file-operation:N, held-file-operation:N, file-site:N, after-sync, after-burst, after-response, code:FUNCTION, or a variant of the fault hold, such as hold:file"
 )]
 pub struct UnknownEvent(String);
 
@@ -142,7 +146,30 @@ impl Event {
                 | Self::AfterBurst
                 | Self::AfterResponse
                 | Self::Hold { .. }
+                | Self::Code(_)
         )
+    }
+
+    /// Whether it stops a node at a [site](crate::Site), by its name or by counting.
+    #[must_use]
+    pub fn is_at_site(&self) -> bool {
+        matches!(self, Self::FileOperation { .. } | Self::Log(_) | Self::Code(_))
+    }
+
+    /// Whether one thread waits there while the others go on. That is a fault in itself.
+    #[must_use]
+    pub fn holds_thread(&self) -> bool {
+        matches!(self, Self::Hold { .. } | Self::Code(_) | Self::FileOperation { is_held: true, .. })
+    }
+
+    /// The places at which the supervisor must be able to hold a thread for it.
+    #[must_use]
+    pub fn hold_sites(&self) -> Option<HoldSites> {
+        match self {
+            Self::Hold { sites, .. } => Some(*sites),
+            Self::Code(_) => Some(HoldSites::Function),
+            _ => None,
+        }
     }
 
     /// The event for one fault of a schedule, with all its random choices.
@@ -190,6 +217,11 @@ impl Event {
         Some(HoldOptions { sites, max_us: Rng::from_seed(seed.into()).pick(&durations), seed, place, function })
     }
 
+    fn parse_code(text: &str) -> Option<Self> {
+        let function = text.strip_prefix(CODE_PREFIX)?;
+        (!function.is_empty()).then(|| Self::Code(function.into()))
+    }
+
     fn parse_hold(text: &str) -> Option<Self> {
         let (text, place) = split_number(text.strip_prefix("hold:")?, '+')?;
         let (text, function) = split_number(text, '@')?;
@@ -211,7 +243,7 @@ impl Event {
             Self::AfterSync => "had just finished a sync".into(),
             Self::AfterBurst => "had just sent a burst of messages".into(),
             Self::AfterResponse => "had just responded to a client".into(),
-            Self::Hold { .. } | Self::FileOperation { is_held: true, .. } => "had a thread held".into(),
+            Self::Hold { .. } | Self::Code(_) | Self::FileOperation { is_held: true, .. } => "had a thread held".into(),
         }
     }
 }
@@ -239,7 +271,8 @@ impl FromStr for Event {
             ("after-response", _) => Ok(Self::AfterResponse),
             (_, Some(logged)) if !logged.is_empty() => Ok(Self::Log(logged.into())),
             _ => {
-                let event = Self::parse_hold(text).or_else(|| Self::parse_file_operation(text));
+                let event = Self::parse_code(text).or_else(|| Self::parse_hold(text));
+                let event = event.or_else(|| Self::parse_file_operation(text));
                 event.ok_or_else(|| UnknownEvent(text.into()))
             }
         }
@@ -250,6 +283,7 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Log(text) => write!(f, "log:{text}"),
+            Self::Code(function) => write!(f, "{CODE_PREFIX}{function}"),
             Self::LeaderChange => f.write_str("leader-change"),
             Self::Serving => f.write_str("serving"),
             Self::Sync => f.write_str("sync"),

@@ -29,6 +29,8 @@ def without_unknown_fields(system, binary):
     text = path.read_text()
     schema = json.loads(subprocess.check_output([binary, "schema"]))
     unknown = sorted(set(tomllib.loads(text)) - set(schema["properties"]))
+    if "disk_model" not in unknown and "bit-flips" in text and "bit-flips" not in json.dumps(schema["definitions"]["DiskModel"]):
+        unknown.append("disk_model")
     if "request" not in schema["definitions"]["CustomFault"]["properties"]:
         text = re.sub(r'^request = "(\w+) (\S+)"$', CURL_COMMAND, text, flags=re.MULTILINE)
     if "SafeValues" not in schema["definitions"]:

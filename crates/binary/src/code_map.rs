@@ -108,6 +108,13 @@ impl CodeMap {
         self.names.iter().map(String::as_str).zip(starts.zip(ends).map(|(start, end)| start..end))
     }
 
+    /// The name of the function that starts at this site, if the file has names.
+    #[must_use]
+    pub fn function_starting_at(&self, site: Site) -> Option<&str> {
+        self.functions.binary_search(&site).ok()?;
+        self.function_name(site)
+    }
+
     /// The name of the function that has this site, if the file has names.
     #[must_use]
     pub fn function_name(&self, site: Site) -> Option<&str> {

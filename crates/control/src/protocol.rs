@@ -71,6 +71,8 @@ pub enum Breakpoint {
     AfterResponse,
     /// One thread has been held for some time. Only that thread is paused.
     Hold(HoldOptions),
+    /// The same at the start of the function with this name.
+    Function(String),
 }
 
 /// The file operations that count for a breakpoint.

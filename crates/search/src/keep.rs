@@ -6,7 +6,6 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use rashomon_nemesis::Event;
 use rashomon_nemesis::rounds::Delay;
 use rashomon_nemesis::rounds::{Round, RoundStep};
 use rashomon_plan::{ClockStart, Rate, RegressionTest, VariationKind, WholePlan};
@@ -299,28 +298,20 @@ fn make_optional(plan: &mut Plan, played: &[PlayedRound]) {
 }
 
 /// Replaces the numbers of file operations, because an edit that adds a line to a log file would move the crash. The test
-/// also requires the log lines that were reached, so that it can't pass just because one was reworded.
+/// also requires the log lines and functions that were reached, so that it can't pass just because one was renamed.
 fn pin_sites(rounds: &mut [Round], played: &[PlayedRound]) {
     /// A repaired server may reach the operation later, for example after a further sync.
     const MIN_OPERATION_WAIT_MS: u32 = 400;
     for (round, played) in rounds.iter_mut().zip(played) {
         for (index, step) in round.steps.iter_mut().enumerate() {
-            let RoundStep::AwaitEvent {
-                event: event @ (Event::FileOperation { .. } | Event::Log(_)),
-                timeout,
-                optional,
-                ..
-            } = step
-            else {
-                continue;
-            };
+            let RoundStep::AwaitEvent { event, timeout, writes, optional, .. } = step else { continue };
             if let Some(pinned) = played.pinned_events.get(&index) {
                 event.clone_from(pinned);
                 *optional = false;
                 if let Delay::Ms(ms) = timeout {
                     *ms = MIN_OPERATION_WAIT_MS.max(*ms);
                 }
-            } else if played.missed_steps.contains(&index) {
+            } else if event.is_at_site() && writes.is_none() && played.missed_steps.contains(&index) {
                 // The fault has come after the last operation.
                 *step = RoundStep::Sleep { time: *timeout };
             }

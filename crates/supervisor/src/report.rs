@@ -72,6 +72,8 @@ pub enum SiteName {
     File(String),
     /// The longest part of a log line that never varies.
     LogLine(String),
+    /// The name of a function. It is only listed if a thread was held there for a fault, or if no earlier run has called it.
+    Function(String),
 }
 
 /// One or more calls of a host at a site, in quick succession.

@@ -108,6 +108,11 @@ pub trait Configuration {
         BTreeSet::new()
     }
 
+    /// Whether the system promises to survive flipped bits in the files of a minority. Runs in virtual time then flip some.
+    fn survives_bit_flips(&self) -> bool {
+        false
+    }
+
     /// How large a run is by default.
     fn sizes(&self, _workload: WorkloadRef, _settings: &Settings) -> Sizes {
         Sizes::default()

@@ -163,7 +163,7 @@ impl Plan {
             Fault::Hold(hold) => Some(hold.options.sites),
             _ => None,
         });
-        of_faults.chain(self.awaited_events().filter_map(Event::hold_options).map(|options| options.sites))
+        of_faults.chain(self.awaited_events().filter_map(Event::hold_sites))
     }
 
     /// The fault that a step starts, if its name stands for this node.

@@ -254,7 +254,7 @@ pub struct Description {
     pub(crate) folder: Option<PathBuf>,
 }
 
-/// What a power loss may do, although it can't on ext4 or XFS with a common disk.
+/// What a disk may do, although a common one with ext4 or XFS does not.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskModel {
@@ -262,6 +262,8 @@ pub enum DiskModel {
     Posix,
     /// An overwritten sector can have a mix of old and new bytes.
     TornSectors,
+    /// In a cluster of three or more nodes, bits flip in the files of one node, also in its last synced write. It may refuse to start.
+    BitFlips,
 }
 
 impl Description {

@@ -83,11 +83,16 @@ impl Configuration for DescribedSystem {
         &self.description.safe_nodes
     }
 
+    fn survives_bit_flips(&self) -> bool {
+        self.description.disk_model.contains(&DiskModel::BitFlips)
+    }
+
     fn disk_behaviors(&self) -> BTreeSet<DiskBehavior> {
         let description = &self.description;
-        let mut behaviors = BTreeSet::from_iter(description.disk_model.iter().map(|model| match model {
-            DiskModel::Posix => DiskBehavior::Posix,
-            DiskModel::TornSectors => DiskBehavior::TornSectors,
+        let mut behaviors = BTreeSet::from_iter(description.disk_model.iter().filter_map(|model| match model {
+            DiskModel::Posix => Some(DiskBehavior::Posix),
+            DiskModel::TornSectors => Some(DiskBehavior::TornSectors),
+            DiskModel::BitFlips => None,
         }));
         // The commands of an administrator or of an image may write files that no server is responsible for.
         let has_other_writers = !description.setup.is_empty() || description.composed.is_some();

@@ -44,7 +44,7 @@ pub struct FaultArgs {
     #[cfg_attr(feature = "clap", arg(long, value_name = "DURATION"))]
     #[serde(deserialize_with = "parsed")]
     pub fault_gap: Option<Millis>,
-    /// Event that each fault waits for: log:TEXT, leader-change, serving, sync, and with --simulate large-sync, metadata-sync, after-sync, after-burst, after-response or a hold such as hold:file; with FAULT= in front, only that kind of fault waits
+    /// Event that each fault waits for: log:TEXT, leader-change, serving, sync, and with --simulate large-sync, metadata-sync, after-sync, after-burst, after-response, code:FUNCTION or a hold such as hold:file; with FAULT= in front, only that kind of fault waits
     #[cfg_attr(feature = "clap", arg(long, value_name = "[FAULT=]EVENT"))]
     #[serde(deserialize_with = "parsed")]
     pub fault_when: Option<FaultTrigger>,

@@ -37,7 +37,7 @@ impl Run<'_> {
     /// Watches only these nodes, except for a new leader.
     pub(crate) fn watch_at(&self, event: &Event, nodes: BTreeSet<NodeId>) -> EventPoll<'_> {
         // Such an event is a fault itself.
-        let holds_thread = event.hold_options().is_some() || event.hold_at_operation().is_some();
+        let holds_thread = event.holds_thread();
         let exclusions = self.plan.exclusions();
         let nodes = NodeId::all(self.plan.layout().servers)
             .filter(|node| nodes.contains(node))
@@ -61,11 +61,12 @@ impl Run<'_> {
                 Box::new(move || nodes.first().filter(|_| self.are_serving(&nodes)).map(|node| (*node).into()))
             }
             Event::Log(text) if self.plan.environment().controls_threads() => {
-                let mut poll = self.watch_for_breakpoint(Breakpoint::LogLine(text.clone()), nodes);
-                let pinned = event.clone();
-                Box::new(move || Some(EventSource { pinned: Some(pinned.clone()), ..poll()? }))
+                pinned_to(event, self.watch_for_breakpoint(Breakpoint::LogLine(text.clone()), nodes))
             }
             Event::Log(text) => self.watch_logs(text.clone(), nodes),
+            Event::Code(function) => {
+                pinned_to(event, self.watch_for_breakpoint(Breakpoint::Function(function.clone()), nodes))
+            }
             Event::Hold { .. } => match event.hold_options() {
                 Some(options) => self.watch_for_breakpoint(Breakpoint::Hold(options), nodes),
                 None => Box::new(|| None),
@@ -124,6 +125,12 @@ impl Run<'_> {
     pub(crate) fn leader(&self) -> Option<NodeId> {
         self.watch.leader().and_then(|index| u16::try_from(index + 1).ok()).map(NodeId)
     }
+}
+
+/// For an event that names its site by itself.
+fn pinned_to<'a>(event: &Event, mut poll: EventPoll<'a>) -> EventPoll<'a> {
+    let pinned = event.clone();
+    Box::new(move || Some(EventSource { pinned: Some(pinned.clone()), ..poll()? }))
 }
 
 struct LogSearch {

@@ -5,6 +5,7 @@ mod majority;
 mod nodes;
 mod requests;
 mod waits;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,6 +20,7 @@ use tokio::time::Instant;
 use crate::clients::Stop;
 use crate::context::Run;
 use waits::{Failovers, ReachedEvent};
+use writes::Writes;
 
 /// What the rounds add to the observations of a run.
 #[derive(Default)]
@@ -198,10 +200,10 @@ impl<'a> Player<'a> {
                 Some(timeout) => self.try_successes(*request, *count, *timeout).await?,
                 None => self.await_successes(*request, *count).await?,
             },
-            RoundStep::AwaitEvent { event, timeout, .. } => {
+            RoundStep::AwaitEvent { event, timeout, writes, .. } => {
                 // A node has only one breakpoint.
                 *reached = None;
-                self.await_event(event, None, *timeout).await;
+                self.await_event(event, None, *timeout, Writes::new(round, *writes)).await;
             }
             RoundStep::Sleep { time } => self.sleep(self.failovers.duration_of(*time)).await,
             RoundStep::Inject { .. } => self.inject(round, step, None, reached).await?,
@@ -221,10 +223,10 @@ impl<'a> Player<'a> {
     ) -> Result<()> {
         match step {
             RoundStep::Send { request, count, .. } => self.send(*request, node, *count).await,
-            RoundStep::AwaitEvent { event, timeout, .. } => {
+            RoundStep::AwaitEvent { event, timeout, writes, .. } => {
                 // A node has only one breakpoint.
                 *reached = None;
-                self.await_event(event, Some(node), *timeout).await;
+                self.await_event(event, Some(node), *timeout, Writes::new(round, *writes)).await;
             }
             RoundStep::Inject { .. } => self.inject(round, step, Some(node), reached).await?,
             RoundStep::Restore { .. } => self.restore(node).await?,

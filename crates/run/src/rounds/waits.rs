@@ -9,6 +9,7 @@ use rashomon_nemesis::{Event, EventPoll, EventSource, Targets};
 use tokio::time::{Instant, timeout};
 
 use super::Player;
+use super::writes::Writes;
 
 /// A shorter wait for a success had no election.
 const MIN_FAILOVER: Duration = Duration::from_millis(50);
@@ -96,10 +97,8 @@ impl<'a> Player<'a> {
     /// Servers compute in no virtual time, so their first sites would be over before the next step.
     pub(super) fn begin_early_wait(&mut self, step: &RoundStep, next: Option<&RoundStep>) {
         use RoundStep::{AwaitEvent, FirstStart, Heal, Inject, Restore};
-        let Some(AwaitEvent { event: event @ (Event::FileOperation { .. } | Event::Log(_)), node, .. }) = next else {
-            return;
-        };
-        if !matches!(step, Inject { .. } | Restore { .. } | Heal | FirstStart) {
+        let Some(AwaitEvent { event, node, .. }) = next else { return };
+        if !event.is_at_site() || !matches!(step, Inject { .. } | Restore { .. } | Heal | FirstStart) {
             return;
         }
         self.early_wait = match node {
@@ -127,24 +126,27 @@ impl<'a> Player<'a> {
         }
     }
 
-    pub(super) async fn await_event(&mut self, event: &Event, node: Option<NodeId>, limit: Delay) {
-        let deadline = Instant::now() + self.failovers.duration_of(limit);
+    pub(super) async fn await_event(&mut self, event: &Event, node: Option<NodeId>, limit: Delay, mut writes: Writes) {
+        let started_at = Instant::now();
+        let limit = self.failovers.duration_of(limit);
         let run = self.run;
         // The next step must not wait for them again.
         self.has_undelivered_requests = false;
         run.watch.poll_on_demand(!matches!(event, Event::LeaderChange | Event::Serving));
         let mut poll = self.early_wait.take().unwrap_or_else(|| self.watch(event, node));
-        while Instant::now() < deadline && !self.is_interrupted() {
+        let mut reached = None;
+        while reached.is_none() && started_at.elapsed() < limit && !self.is_interrupted() {
+            self.send_due_writes(&mut writes, started_at.elapsed(), limit);
             self.sleep(EVENT_POLL_INTERVAL).await;
-            if let Some(source) = poll() {
-                self.log(source.describe(event));
-                self.current.pinned_events.extend(source.pinned.clone().map(|pinned| (self.current_step.step, pinned)));
-                self.reached_event =
-                    Some(ReachedEvent { _poll: poll, node: source.node, cause: Some((event.clone(), source)) });
-                break;
-            }
+            reached = poll();
         }
-        if self.reached_event.is_none() {
+        self.log_writes(&writes);
+        if let Some(source) = reached {
+            self.log(source.describe(event));
+            self.current.pinned_events.extend(source.pinned.clone().map(|pinned| (self.current_step.step, pinned)));
+            self.reached_event =
+                Some(ReachedEvent { _poll: poll, node: source.node, cause: Some((event.clone(), source)) });
+        } else {
             self.miss_current_step();
             if run.plan.requires(self.current_step) {
                 self.log(format!("the event {event} did not happen"));

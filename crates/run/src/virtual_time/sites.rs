@@ -21,19 +21,21 @@ pub(super) fn node_of(visit: &SiteVisit) -> NodeId {
 impl Visits {
     /// Leaves out the setup before `start`, which no fault can hit.
     pub(super) fn since(start: Time, sites: Vec<VisitedSite>) -> Self {
-        let mut all = BTreeMap::new();
+        let mut all = BTreeMap::<Site, Vec<SiteVisit>>::new();
         for VisitedSite { name, mut visits } in sites {
             let site = match name {
                 SiteName::File(name) => Site::File(name),
                 SiteName::LogLine(text) => Site::Log(text),
+                SiteName::Function(name) => Site::Code(name),
             };
             visits.retain(|visit| visit.at >= start || visit.stopped_at.is_some());
             // Plans and summaries name sites.
             let name = site.to_string();
             if *masked(&name) == *name {
-                all.insert(site, visits);
+                all.entry(site).or_default().append(&mut visits);
             }
         }
+        all.values_mut().for_each(|visits| visits.sort_by_key(|visit| visit.at));
         let mut visits = Self(all);
         visits.thin_out_bursts();
         visits.0.retain(|_, visits| !visits.is_empty());
@@ -65,8 +67,10 @@ impl Visits {
     pub(super) fn goals(&self) -> Vec<Goal> {
         let goal = |(site, visits): (&Site, &Vec<SiteVisit>)| {
             let stops = visits.iter().filter(|visit| visit.stopped_at.is_some()).count();
-            Goal::new(GoalId::Site(site.clone()), Required::Never, stops, visits.len())
+            // The other visits of a function depend on the earlier runs, and a verdict must not.
+            let attempts = if matches!(site, Site::Code(_)) { stops } else { visits.len() };
+            Goal::new(GoalId::Site(site.clone()), Required::Never, stops, attempts)
         };
-        self.0.iter().map(goal).collect()
+        self.0.iter().map(goal).filter(|goal| goal.attempts > 0).collect()
     }
 }

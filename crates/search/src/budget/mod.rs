@@ -9,9 +9,10 @@ mod shares;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rashomon_core::Rng;
-use rashomon_nemesis::FaultKind;
+use rashomon_nemesis::{FaultKind, Site};
 use rashomon_plan::WholePlan;
 use rashomon_system::Plan;
+use rashomon_verdict::Signature;
 
 use crate::scenarios::RACES;
 use crate::{KnownFindings, RunRecord, RunStatus};
@@ -42,6 +43,7 @@ pub(crate) struct PlanFeatures {
     is_aging_optional: bool,
     /// Everything that may trigger a bug.
     triggers: BTreeSet<Feature>,
+    is_aimed_at_sites: bool,
     /// Only race runs have one. They are cheap enough to try all pairs of settings.
     configuration: Option<Configuration>,
 }
@@ -57,6 +59,7 @@ impl PlanFeatures {
             burst_requests: plan.load.burst.map_or(0, |burst| burst.requests),
             is_aging_optional: plan.virtual_time().is_aging_optional,
             triggers: risks::features(plan),
+            is_aimed_at_sites: plan.awaited_events().any(|event| Site::of_event(event).is_some()),
         }
     }
 
@@ -70,6 +73,8 @@ impl PlanFeatures {
 pub(crate) struct Budget {
     shares: TimeShares,
     risks: Risks,
+    /// Those that a run has had.
+    findings: BTreeSet<Signature>,
     pairs: PairCoverage,
     /// By scenario: the triggers of the last seeds, whether they have run or not.
     recent_plans: BTreeMap<Option<String>, VecDeque<BTreeSet<Feature>>>,
@@ -151,7 +156,9 @@ impl Budget {
         self.shares.end_run(&plan.class(), run.seconds);
         // The search may still pass, and the faults of a known finding are the likeliest to show another bug.
         let new = run.violations().into_iter().filter(|failure| known.link_in(failure, run).is_none());
-        let findings = new.map(|failure| failure.identity().clone()).collect();
+        let mut findings = BTreeSet::from_iter(new.map(|failure| failure.identity().clone()));
+        // At first, the map only avoids the site and the fault. The next bug of a snapshot needs the same settings as the last one.
+        findings.retain(|finding| !self.findings.insert(finding.clone()) || !plan.is_aimed_at_sites);
         self.risks.add_run(plan.triggers, findings);
     }
 }

@@ -26,6 +26,7 @@ fn plan(seed: u64) -> PlanFeatures {
         burst_requests: 0,
         is_aging_optional: false,
         triggers,
+        is_aimed_at_sites: false,
         configuration: None,
     }
 }
@@ -117,6 +118,22 @@ fn a_trigger_that_needs_two_features_is_avoided_less() {
     let with = percent_run(&admitted, has_trigger);
     let without = percent_run(&admitted, |seed| !has_trigger(seed));
     assert!(with < 40 && without > 80, "{with}% with the trigger, {without}% without");
+}
+
+#[test]
+fn the_settings_of_a_run_that_aims_at_sites_are_only_avoided_if_its_finding_recurs() {
+    let mut budget = Budget::default();
+    let aimed = PlanFeatures { is_aimed_at_sites: true, ..plan(5) };
+    let mut fail = |seed| {
+        assert!(budget.admit(seed, aimed.clone(), &[FaultKind::Kill].into()));
+        budget.observe(
+            &RunRecord { seed, outcome: RunStatus::Invalid, ..RunRecord::default() },
+            &KnownFindings::default(),
+        );
+        budget.risks.chance_to_pass(&aimed.triggers)
+    };
+    assert!(fail(1) > 0.99);
+    assert!(fail(2) < 0.7);
 }
 
 #[test]

@@ -94,7 +94,9 @@ impl SystemMap {
 
     /// The settings with which runs have reached a random site. Those that few runs have reached and few faults have hit come first.
     pub(crate) fn settings_for_rare_site(&self, rng: &mut Rng) -> Option<&BTreeMap<String, String>> {
-        let candidates = self.sites.values().filter(|entry| !entry.settings.is_empty());
+        // Only the first run that calls a function shows that, so its settings say little.
+        let candidates = self.sites.iter().filter(|(site, _)| !matches!(site, Site::Code(_))).map(|(_, entry)| entry);
+        let candidates = candidates.filter(|entry| !entry.settings.is_empty());
         let weight = |entry: &SiteEntry| 1.0 / (entry.runs * (1 + entry.hits() + entry.misses)) as f64;
         let entry = weighted_choice(candidates.map(|entry| (entry, weight(entry))), rng)?;
         Some(&entry.settings)

@@ -16,6 +16,7 @@ const GOOD_CHANCE: f64 = 0.3;
 const FAILED_PAIR_WEIGHT: f64 = 0.02;
 /// A wait lasts twice the usual delay of its site, and this much longer.
 const SPARE_WAIT_MS: u32 = 100;
+const SPARE_WAIT_WITH_HOLD_MS: u32 = 400;
 const MAX_WAIT_MS: u32 = 2_500;
 /// The later calls of a visit, such as the chunks of a snapshot, mostly resemble these.
 const MAX_CALL: u32 = 6;
@@ -64,6 +65,19 @@ impl Targets {
         Self(targets)
     }
 
+    /// For a plan that holds no threads. Without a hold, a fault in a function does the same as one at the next system call.
+    pub(crate) fn without_code(mut self) -> Self {
+        self.0.retain(|target| !matches!(target.site, Site::Code(_)));
+        self
+    }
+
+    /// About how many different file sites a node passes during an activity.
+    pub(crate) fn file_sites(&self, activity: &Activity) -> u16 {
+        let entries = self.0.iter().filter(|target| matches!(target.site, Site::File(_))).map(|target| &target.entry);
+        let entries = entries.filter(|entry| entry.activity == *activity);
+        entries.map(|entry| entry.seen_at_own_node as f64 / entry.periods.max(1) as f64).sum::<f64>() as u16
+    }
+
     /// How much is left to try during an activity: about the number of rare pairs that no run has had.
     pub(crate) fn promise(&self, activity: &Activity, faults: &[FaultKind]) -> f64 {
         self.pairs(activity, faults).map(|(_, weight)| weight).sum()
@@ -75,11 +89,12 @@ impl Targets {
         let Target { site, entry, .. } = &mut self.0[index];
         *entry.hits.entry(fault).or_default() += 1;
         let number = rng.between(1, entry.calls.clamp(1, MAX_CALL).into());
+        let spare_ms = if matches!(site, Site::Code(_)) { SPARE_WAIT_WITH_HOLD_MS } else { SPARE_WAIT_MS };
         Some(Aim {
             site: site.clone(),
             fault,
             number: NonZeroU16::new(number as u16)?,
-            timeout: Delay::Ms(entry.delay_ms.saturating_mul(2).saturating_add(SPARE_WAIT_MS).min(MAX_WAIT_MS)),
+            timeout: Delay::Ms(entry.delay_ms.saturating_mul(2).saturating_add(spare_ms).min(MAX_WAIT_MS)),
             is_at_own_node: entry.seen_at_own_node * 2 > entry.seen,
         })
     }
@@ -115,8 +130,11 @@ fn chance_to_reach(site: &SiteEntry, entry: &ActivityEntry, settings: &BTreeMap<
 
 /// Near 1 if the site only occurs during this activity, and in few runs. A random fault hits the frequent ones anyway.
 fn rarity(entry: &ActivityEntry, runs: u64) -> f64 {
-    let share_of_activity = entry.seen as f64 / entry.visits.max(entry.seen).max(1) as f64;
-    let visits_per_run = entry.visits as f64 / runs.max(1) as f64;
+    // The first sync after a crash has the same name as all others, but no random fault hits it.
+    let is_start = matches!(entry.activity, Activity::Recovery | Activity::Repair);
+    let (special, all) = if is_start { (entry.seen_at_own_node, entry.seen) } else { (entry.seen, entry.visits) };
+    let share_of_activity = special.max(1) as f64 / all.max(special).max(1) as f64;
+    let visits_per_run = all as f64 / runs.max(1) as f64;
     (share_of_activity / (1.0 + visits_per_run)).sqrt()
 }
 

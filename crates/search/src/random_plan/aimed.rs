@@ -1,7 +1,7 @@
 //! The plan of a seed in a search that has a [map](SystemMap).
 
 use rashomon_plan::{InitialData, PlanError, TestOptions, WholePlan};
-use rashomon_system::Plan;
+use rashomon_system::{Plan, VALUE_BYTES};
 
 use super::{pins, plan_in_environment, stream};
 use crate::SystemMap;
@@ -40,7 +40,8 @@ fn returning_to_rare_site(options: &TestOptions, plan: &Plan, map: &SystemMap) -
     for setting in configuration.settings() {
         // The description may have changed since the map was saved.
         let value = learned.get(&setting.name).filter(|value| setting.safe.contains(value));
-        let is_open = options.settings.get(&setting.name).is_none();
+        // The scenario knows best how large its values must be.
+        let is_open = options.settings.get(&setting.name).is_none() && setting.name != VALUE_BYTES;
         if let Some(value) = value.filter(|_| is_open && configuration.uses_setting(&setting.name, plan.workload)) {
             options.settings.set(&setting.name, value);
         }

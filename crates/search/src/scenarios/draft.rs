@@ -39,6 +39,8 @@ pub(crate) const LARGE_VALUE_BYTES: u64 = 16_384;
 pub(crate) const MEDIUM_VALUE_BYTES: u64 = 1_000;
 /// The share of the runs with large values that have this crash in any case.
 const TEAR_PERCENT: u32 = 35;
+/// A little more than the writes in which the map has seen a site of the load.
+const WRITES_PER_WAIT: u16 = 40;
 
 /// Such as a snapshot or a leader transfer.
 #[derive(Clone)]
@@ -222,16 +224,19 @@ impl Draft {
         max_value_bytes(&self.plan.settings, self.plan.workload) >= LARGE_VALUE_BYTES
     }
 
-    /// How many writes mostly cause a sync of several pages. `None` if the values are too small for that.
-    pub(super) fn writes_for_large_sync(&self) -> Option<u16> {
-        match max_value_bytes(&self.plan.settings, self.plan.workload) {
-            LARGE_VALUE_BYTES.. => Some(5),
-            MEDIUM_VALUE_BYTES.. => Some(8),
-            _ => None,
+    /// Whether a few writes mostly cause a sync of several pages.
+    pub(super) fn has_large_syncs(&self) -> bool {
+        max_value_bytes(&self.plan.settings, self.plan.workload) >= MEDIUM_VALUE_BYTES
+    }
+
+    /// Lets writes bring about the event of the last wait, unless the clients work anyway.
+    pub(super) fn write_during_wait(&self, round: &mut Round) {
+        if self.may_add_load() {
+            round.write_during_wait(WRITES_PER_WAIT);
         }
     }
 
-    /// Whether rounds may turn the steady load on and off.
+    /// Whether rounds may add requests at a rate of their own.
     pub(super) fn may_add_load(&self) -> bool {
         !self.has_fixed_load && self.plan.has_stateless_clients()
     }

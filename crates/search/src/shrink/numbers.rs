@@ -41,8 +41,8 @@ pub(super) fn nodes(plan: &mut Plan, search: &mut Search<'_>) {
     }
     let for_faults = plan.fault_kinds().into_iter().map(|kind| kind.min_nodes(plan.environment())).max().unwrap_or(1);
     // Any system may lose data that is damaged on a majority.
-    let lasting = plan.schedule().entries.iter().filter(|entry| entry.fault.is_lasting());
-    let damaged = lasting.map(|entry| entry.fault.targets(None, plan.nodes).nodes.len() as u16).max().unwrap_or(0);
+    let lasting = plan.planned_faults().into_iter().filter(|fault| fault.is_lasting());
+    let damaged = lasting.map(|fault| fault.targets(None, plan.nodes).nodes.len() as u16).max().unwrap_or(0);
     // A smaller role may have no majority left.
     if damaged > 0 && !plan.system.abilities().configuration.roles(plan).is_empty() {
         return;

@@ -80,7 +80,7 @@ fn is_structural(step: &RoundStep) -> bool {
         Link { open, .. } => *open,
         AwaitSuccesses { timeout, .. } => timeout.is_none(),
         // Without it, a crash only hits its place by chance.
-        RoundStep::AwaitEvent { event: Event::FileOperation { .. }, .. } => true,
+        RoundStep::AwaitEvent { event: Event::FileOperation { .. } | Event::Code(_), .. } => true,
         _ => matches!(step, Pick { .. } | Restore { .. } | Heal),
     }
 }

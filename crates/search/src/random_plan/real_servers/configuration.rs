@@ -5,7 +5,7 @@ use std::mem::discriminant;
 use rashomon_core::Rng;
 use rashomon_plan::{PlanError, TestOptions};
 use rashomon_system::{Plan, Setting, VALUE_BYTES, max_value_bytes, parse_duration, values_per_read};
-use rashomon_workloads::WorkloadRef;
+use rashomon_workloads::{APPEND, DELETE, MIXED, REGISTER, WorkloadRef};
 
 use super::stream;
 use crate::scenarios::draft::{LARGE_VALUE_BYTES, MEDIUM_VALUE_BYTES};
@@ -13,6 +13,8 @@ use crate::scenarios::{Focus, Scenario, TIMED};
 
 /// In this share of the runs, the first safe workload stays first. Its author considers it the most important one.
 const FIRST_WORKLOAD_PERCENT: u32 = 35;
+/// The share of the rounds in clusters that append to lists, of those that would overwrite values.
+const APPEND_PERCENT: u32 = 70;
 /// The share of the settings that a run changes. Some bugs need several changes at once, and others need none.
 const CHANGED_PERCENTS: [u32; 5] = [0, 30, 60, 60, 90];
 /// The same for rounds, which mostly test elections, and for races with background work. Both matter most in the default modes.
@@ -66,6 +68,14 @@ pub(super) fn workload_for_tears(plan: &Plan, workloads: &[WorkloadRef]) -> Opti
     let is_too_small = max_value_bytes(&plan.settings, plan.workload) < MEDIUM_VALUE_BYTES;
     let is_needed = has_sizes && is_too_small && prefers_large_values(&scenario, plan.seed);
     workloads.iter().copied().find(|workload| values_per_read(*workload) == Some(1)).filter(|_| is_needed)
+}
+
+/// Lists, if the plan is about replication. The next write to a register hides a lost one, and one value never outgrows a message.
+pub(super) fn workload_for_replication(plan: &Plan, workloads: &[WorkloadRef]) -> Option<WorkloadRef> {
+    let is_about_replication = plan.has_rounds() && plan.voters().len() > 1;
+    let overwrites = [REGISTER, DELETE, MIXED].contains(&plan.workload);
+    let is_better = is_about_replication && overwrites && workloads.contains(&APPEND);
+    (is_better && stream(plan.seed, "lists").chance(APPEND_PERCENT)).then_some(APPEND)
 }
 
 fn prefers_large_values(scenario: &Scenario, seed: u64) -> bool {

@@ -22,7 +22,7 @@ use rashomon_system::{ExcludedFaults, FaultSettings, Plan, Sizes};
 use super::{pins, scenario_choice, stream};
 use crate::SystemMap;
 use crate::scenarios::{Draft, Scenario, TIMED};
-use configuration::{shuffled_workloads, with_safe_settings, workload_for_tears};
+use configuration::{shuffled_workloads, with_safe_settings, workload_for_replication, workload_for_tears};
 use holds::with_cores;
 pub use initial_data::SEEDS_PER_BLOCK;
 use initial_data::plan_with_initial_data;
@@ -109,7 +109,8 @@ fn plan_with_random_configuration(
     }
     let workloads = shuffled_workloads(options, &mut stream(seed, "workload"))?;
     let Some(plan) = workloads.iter().find_map(|workload| plan_for(*workload).ok()) else { return plan_for(default) };
-    let other = workload_for_tears(&plan, &workloads).and_then(|workload| plan_for(workload).ok());
+    let better = workload_for_tears(&plan, &workloads).or_else(|| workload_for_replication(&plan, &workloads));
+    let other = better.and_then(|workload| plan_for(workload).ok());
     Ok(other.filter(|other| other.origin.scenario == plan.origin.scenario).unwrap_or(plan))
 }
 

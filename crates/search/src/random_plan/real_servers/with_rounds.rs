@@ -7,7 +7,7 @@ use rashomon_plan::{PlanError, TestOptions};
 use rashomon_system::{ClientSource, Plan};
 
 use super::size::low_rate;
-use super::{plan_without_faults, sizes_of};
+use super::{plan_without_faults, sizes_of, stream};
 use crate::map::{SystemMap, Targets};
 use crate::scenarios::{Draft, Scenario};
 
@@ -22,6 +22,8 @@ const FAILOVERS_PER_ROUND: u64 = 1;
 /// A round takes about this part of a slow failover.
 const ROUNDS_PER_FAILOVER: u64 = 4;
 const MAX_ROUNDS: u64 = 2_000;
+/// The share of the runs that also aim at functions. Those are many, and would displace the other sites.
+const CODE_SITE_PERCENT: u32 = 20;
 
 pub(super) fn plan(
     scenario: &Scenario,
@@ -48,7 +50,9 @@ pub(super) fn plan(
     }
 
     let mut draft = Draft::new(options, &plan, rng)?;
-    draft.targets = Targets::new(map, &plan.changed_settings().into_iter().collect());
+    let targets = Targets::new(map, &plan.changed_settings().into_iter().collect());
+    let aims_at_code = draft.allows(FaultKind::Hold) && stream(seed, "code sites").chance(CODE_SITE_PERCENT);
+    draft.targets = if aims_at_code { targets } else { targets.without_code() };
     // A time limit of the user must be filled.
     let min_rounds =
         options.time_limit_ms.unwrap_or(0).saturating_mul(ROUNDS_PER_FAILOVER) / sizes.failover_ms().max(1);

@@ -56,7 +56,8 @@ impl FileWork {
     fn await_crash_point(&self, draft: &mut Draft, round: &mut Round, wait: Wait<'_>) -> Option<FaultName> {
         let Wait { activity, node, mix, is_held, timeout } = wait;
         let Some(aim) = draft.aim(&activity, &mix.crash_kinds(), MAP_PERCENT) else {
-            round.await_event(self.crash_point(draft, is_held), node, timeout);
+            let learned = Self { sites: self.sites.max(draft.targets.file_sites(&activity)), ..*self };
+            round.await_event(learned.crash_point(draft, is_held), node, timeout);
             return None;
         };
         let timeout = if activity == MapActivity::Load { timeout } else { aim.timeout };
@@ -87,9 +88,9 @@ pub(super) enum Activity {
     Writes,
     /// The crash follows the response to a write or a delete.
     Response,
-    /// Requests go on, so that the file operation may also be one of a flush or another task in the background.
+    /// Writes go on, so that the file operation may also be one of a flush or another task in the background.
     Load,
-    /// Requests go on until they cause a sync at which a power loss has much to tear.
+    /// Writes go on until they cause a sync at which a power loss has much to tear.
     RareSync(Event),
     Maintenance(MaintenanceCommand),
     /// The start after another crash.
@@ -105,7 +106,7 @@ impl Activity {
         match self {
             Self::Load => Some(MapActivity::Load),
             Self::Maintenance(command) => Some(command.activity()),
-            Self::Recovery | Self::CatchUp if mix.torn_writes.is_some() => Some(MapActivity::Repair),
+            Self::Recovery | Self::CatchUp if mix.tears_writes => Some(MapActivity::Repair),
             Self::Recovery | Self::CatchUp => Some(MapActivity::Recovery),
             Self::Writes | Self::Response | Self::RareSync(_) | Self::CleanStop => None,
         }
@@ -116,8 +117,8 @@ impl Activity {
         let is_held = mix.holds_thread(draft);
         let wait = |is_held, timeout| Some(Wait { activity: self.in_map(mix)?, node, mix, is_held, timeout });
         match self {
-            Self::Writes if mix.torn_writes.is_some() && draft.rng.chance(mix.sync_percent) => {
-                await_large_sync(round, node, mix.torn_writes?);
+            Self::Writes if mix.tears_writes && draft.rng.chance(mix.sync_percent) => {
+                await_large_sync(draft, round, node);
                 return mix.crash_preferring(draft, TEAR);
             }
             Self::Writes => {
@@ -134,13 +135,14 @@ impl Activity {
                 round.await_event(event, node, WRITES_TIME);
             }
             Self::Load => {
-                round.steady_load(true);
                 let wait = wait(is_held, long_wait(draft, LOAD_TIME))?;
-                return LOAD.await_crash_point(draft, round, wait);
+                let crash = LOAD.await_crash_point(draft, round, wait);
+                draft.write_during_wait(round);
+                return crash;
             }
             Self::RareSync(event) => {
-                round.steady_load(true);
                 round.await_event(event.clone(), node, long_wait(draft, LOAD_TIME));
+                draft.write_during_wait(round);
             }
             Self::Maintenance(command) => {
                 round.inject(&command.fault, node);
@@ -149,8 +151,8 @@ impl Activity {
             }
             Self::Recovery | Self::CatchUp => {
                 // A recovery has the most to do after a crash in the middle of a write.
-                let crash = if let Some(count) = mix.torn_writes {
-                    await_large_sync(round, node, count);
+                let crash = if mix.tears_writes {
+                    await_large_sync(draft, round, node);
                     draft.allowed_fault(TEAR)?
                 } else {
                     Self::Writes.begin(draft, round, node, mix);
@@ -180,18 +182,11 @@ impl Activity {
             _ => mix.crash(draft),
         }
     }
-
-    pub(super) fn end(&self, draft: &Draft, round: &mut Round) {
-        if matches!(self, Self::Load | Self::RareSync(_)) && !draft.has_fixed_load {
-            round.steady_load(false);
-        }
-    }
 }
 
-fn await_large_sync(round: &mut Round, node: &NodeName, writes: u16) {
-    let writer = round.pick("writer", Responder);
-    round.send(Write, &writer, writes);
+fn await_large_sync(draft: &Draft, round: &mut Round, node: &NodeName) {
     round.await_event(Event::LargeSync, node, WRITES_TIME);
+    draft.write_during_wait(round);
 }
 
 /// A delete often has its own way to the disk, but is rare among the calls of a workload.

@@ -8,9 +8,9 @@ use crate::scenarios::draft::{DISK_ERRORS, LIGHT_PREEMPTION, LOSS_OF_UNSYNCED, M
 use crate::scenarios::{Draft, Event, FaultName};
 
 /// The crashes of a run, each as often as it should be chosen. A kill loses nothing, and `power:unsynced` everything.
-const CRASH_MIXES: [&[&str]; 6] = [&["kill"], &[TEAR], &POWER_LOSSES, &ALL_CRASHES, &ALL_CRASHES, &ALL_CRASHES];
-const POWER_LOSSES: [&str; 3] = [TEAR, TEAR, LOSS_OF_UNSYNCED];
-const ALL_CRASHES: [&str; 4] = ["kill", TEAR, TEAR, LOSS_OF_UNSYNCED];
+const CRASH_MIXES: [&[&str]; 5] = [&["kill"], &POWER_LOSSES, &ALL_CRASHES, &ALL_CRASHES, &ALL_CRASHES];
+const POWER_LOSSES: [&str; 2] = [TEAR, LOSS_OF_UNSYNCED];
+const ALL_CRASHES: [&str; 3] = ["kill", TEAR, LOSS_OF_UNSYNCED];
 /// The share of the runs that only tear writes at one kind of rare sync. A file grows just a few times, and no other round should miss that.
 const ONLY_TEARS_PERCENT: u32 = 22;
 /// The share of the other runs that only tear writes, and interrupt their repair. Few tears need a repair, so that takes many rounds.
@@ -28,7 +28,7 @@ const FOCUS_PERCENT: u32 = 20;
 const FOCUSED_GROUPS: usize = 2;
 const FEW_WRITES: [u16; 3] = [1, 3, 6];
 // The shares of the runs that have each feature.
-const DISK_ERROR_PERCENT: u32 = 25;
+const DISK_ERROR_PERCENT: u32 = 40;
 const HOLD_PERCENT: u32 = 80;
 const PREEMPTION_PERCENT: u32 = 10;
 const TOTAL_CRASH_PERCENT: u32 = 35;
@@ -40,8 +40,8 @@ pub(super) struct Mix {
     pub(super) activities: Vec<Activity>,
     pub(super) crashes: Vec<FaultName>,
     pub(super) stop: Option<FaultName>,
-    /// If set, so many writes span several pages, and a power loss in the middle of them precedes each recovery.
-    pub(super) torn_writes: Option<u16>,
+    /// Whether writes span several pages, and a power loss in the middle of one precedes each recovery.
+    pub(super) tears_writes: bool,
     /// Whether all nodes crash when one has reached its file operation, so that none can repair another one.
     pub(super) crashes_all: bool,
     has_disk_errors: bool,
@@ -66,7 +66,7 @@ impl Mix {
         let mix = Self::of_any_activities(draft);
         let tear = draft.allowed_fault(TEAR).filter(|_| draft.servers == 1 && !draft.has_named_faults);
         let Some(tear) = tear else { return mix };
-        if draft.writes_for_large_sync().is_some() && draft.rng.chance(ONLY_REPAIRS_PERCENT_WITH_LARGE_VALUES) {
+        if draft.has_large_syncs() && draft.rng.chance(ONLY_REPAIRS_PERCENT_WITH_LARGE_VALUES) {
             return mix.with_only_repairs(draft, tear);
         }
         if draft.rng.chance(ONLY_TEARS_PERCENT) {
@@ -91,13 +91,13 @@ impl Mix {
     }
 
     fn with_only_repairs(self, draft: &Draft, tear: FaultName) -> Self {
-        let torn_writes = draft.writes_for_large_sync();
+        let tears_writes = draft.has_large_syncs();
         // The second crash finds few large writes, so another tear would mostly be wasted.
-        let second = draft.allowed_fault(LOSS_OF_UNSYNCED).filter(|_| torn_writes.is_some()).unwrap_or(tear);
+        let second = draft.allowed_fault(LOSS_OF_UNSYNCED).filter(|_| tears_writes).unwrap_or(tear);
         Self {
             activities: vec![Activity::Recovery],
             crashes: draft.allowed_fault("kill").into_iter().chain([second]).collect(),
-            torn_writes,
+            tears_writes,
             writes: FEW_WRITES,
             has_disk_errors: false,
             sync_percent: 100,
@@ -119,7 +119,7 @@ impl Mix {
             has_disk_errors: draft.has_feature(DISK_ERROR_PERCENT) || crashes.is_empty(),
             crashes,
             stop,
-            torn_writes: draft.writes_for_large_sync().filter(|_| can_tear),
+            tears_writes: can_tear && draft.has_large_syncs(),
             crashes_all: draft.servers > 1 && draft.rng.chance(TOTAL_CRASH_PERCENT),
             has_holds: draft.allows(FaultKind::Hold) && draft.rng.chance(HOLD_PERCENT),
             sync_percent: draft.rng.pick(if can_tear { &[30, 80] } else { &[0] }),

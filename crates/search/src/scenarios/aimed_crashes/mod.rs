@@ -129,7 +129,6 @@ fn interrupt_activity(draft: &mut Draft, round: &mut Round, mix: &Mix) {
         Some(crash) => round.inject(&crash, &node),
         None => {}
     }
-    activity.end(draft, round);
     round.heal();
     verify(draft, round, &node, mix);
 }

@@ -43,6 +43,10 @@ impl Absence {
         self.has_halt(FaultKind::changes_members)
     }
 
+    pub(super) fn has_failing_disk(&self) -> bool {
+        self.has_halt(FaultKind::disturbs_disks)
+    }
+
     /// A paused node gets its requests when it goes on.
     pub(super) fn takes_requests(&self) -> bool {
         self.halt.is_none() || self.has_halt(FaultKind::pauses_nodes)

@@ -1,12 +1,13 @@
 //! What a run of drawn rounds contains. A move or a fault that is in every run could hide the effect of another.
 
+use rashomon_core::NodeId;
 use rashomon_nemesis::FaultKind;
 
 use super::strikes::Strike;
 use crate::scenarios::draft::{DISK_ERRORS, MaintenanceCommand};
 use crate::scenarios::{Draft, FaultName, Gate};
 
-/// A few steps that belong together. See the method of each in `moves.rs` and `repairs.rs`.
+/// A few steps that belong together. See the method of each in `moves.rs`, `repairs.rs` and `handovers.rs`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Move {
     Leave,
@@ -25,10 +26,13 @@ pub(super) enum Move {
     Stall,
     CutLink,
     Repair,
+    Carry,
+    Damage,
+    Outvote,
 }
 
 /// Each move, with the share of the runs that have it, and its usual weight in those.
-const MOVES: [(Move, u32, f64); 16] = [
+const MOVES: [(Move, u32, f64); 19] = [
     (Move::Leave, 80, 3.0),
     (Move::Return, 100, 3.0),
     (Move::Swap, 85, 6.0),
@@ -45,6 +49,9 @@ const MOVES: [(Move, u32, f64); 16] = [
     (Move::Stall, 15, 1.0),
     (Move::CutLink, 20, 1.0),
     (Move::Repair, 70, 3.0),
+    (Move::Carry, 70, 5.0),
+    (Move::Damage, 100, 40.0),
+    (Move::Outvote, 80, 5.0),
 ];
 /// The weight of that move in a run that is about repairs.
 const REPAIR_WEIGHT: f64 = 150.0;
@@ -53,7 +60,8 @@ const REPAIR_WEIGHT: f64 = 150.0;
 const CRASH_PERCENT: u32 = 80;
 const SECOND_CRASH_PERCENT: u32 = 30;
 const PAUSE_PERCENT: u32 = 45;
-const DISK_ERROR_PERCENT: u32 = 20;
+const DISK_ERROR_PERCENT: u32 = 25;
+const DAMAGE_PERCENT: u32 = 40;
 const HALF_OPEN_GATE_PERCENT: u32 = 55;
 const MEMBERSHIP_PERCENT: u32 = 55;
 const MEMBERSHIP_PERCENT_FOR_REPAIRS: u32 = 75;
@@ -77,6 +85,8 @@ pub(super) struct Mix {
     pub(super) gates: Vec<Gate>,
     pub(super) commands: Vec<MaintenanceCommand>,
     pub(super) removal: Option<FaultName>,
+    /// Only if the system promises to survive it. It comes with its node.
+    pub(super) damage: Option<(FaultName, NodeId)>,
     /// It lasts for whole rounds, and leaves more unfinished work to each new leader.
     pub(super) slowness: Vec<FaultName>,
     pub(super) has_load: bool,
@@ -100,12 +110,13 @@ impl Mix {
     }
 
     pub(super) fn random(draft: &mut Draft) -> Self {
-        Self::with_membership_in(MEMBERSHIP_PERCENT, draft)
+        let damage = random_damage(draft);
+        Self::with(MEMBERSHIP_PERCENT, damage, draft)
     }
 
     /// The other moves still change the state in which the repairs begin.
     pub(super) fn for_repairs(draft: &mut Draft) -> Self {
-        let mut mix = Self::with_membership_in(MEMBERSHIP_PERCENT_FOR_REPAIRS, draft);
+        let mut mix = Self::with(MEMBERSHIP_PERCENT_FOR_REPAIRS, None, draft);
         mix.moves.retain(|(next, _)| *next != Move::Repair);
         // Each run needs all faults that the user has named.
         let weight =
@@ -114,7 +125,7 @@ impl Mix {
         mix
     }
 
-    fn with_membership_in(membership_percent: u32, draft: &mut Draft) -> Self {
+    fn with(membership_percent: u32, damage: Option<(FaultName, NodeId)>, draft: &mut Draft) -> Self {
         let mut gates = Vec::new();
         if draft.allows(FaultKind::Partition) {
             gates = vec![Gate::Closed, Gate::Closed];
@@ -129,13 +140,15 @@ impl Mix {
                 slowness.extend(draft.fault(names));
             }
         }
-        let may_remove = draft.plan.voters().len() >= 3 && draft.has_feature(membership_percent);
+        // A replaced node has no data either, and the damaged one would no longer be a minority.
+        let may_remove = draft.plan.voters().len() >= 3 && damage.is_none() && draft.has_feature(membership_percent);
         let mut mix = Self {
             moves: Vec::new(),
             strikes: random_strikes(draft),
             gates,
             commands,
             removal: if may_remove { draft.fault(&["membership"]) } else { None },
+            damage,
             slowness,
             has_load: draft.may_add_load() && draft.rng.chance(LOAD_PERCENT),
             max_calls_per_key: draft.rng.pick(&[None, None, Some(40), Some(15)]),
@@ -167,7 +180,10 @@ impl Mix {
             Move::Blackout => self.crash().is_some(),
             Move::Slow => allows_any(&DELAYS),
             Move::Stall => allows_any(&LONG_HOLDS),
-            Move::CutLink => !self.gates.is_empty() && draft.plan.voters().len() >= 3,
+            Move::CutLink | Move::Carry => !self.gates.is_empty() && draft.plan.voters().len() >= 3,
+            Move::Damage => self.damage.is_some(),
+            // With fewer nodes, the leader is alone, as in a swap.
+            Move::Outvote => !self.gates.is_empty() && draft.plan.voters().len() >= 4,
             _ => true,
         }
     }
@@ -179,6 +195,18 @@ impl Mix {
     pub(super) fn halts(&self) -> impl Iterator<Item = &FaultName> {
         self.strikes.iter().filter_map(|strike| if let Strike::Halt(fault) = strike { Some(fault) } else { None })
     }
+}
+
+fn random_damage(draft: &mut Draft) -> Option<(FaultName, NodeId)> {
+    let voters = draft.plan.voters();
+    let is_promised = draft.plan.system.abilities().configuration.survives_bit_flips() && voters.len() >= 3;
+    if !is_promised || !draft.allows(FaultKind::Partition) || !draft.rng.chance(DAMAGE_PERCENT) {
+        return None;
+    }
+    let exclusions = draft.plan.exclusions();
+    // Shrinking removes the last nodes.
+    let node = voters.into_iter().find(|node| exclusions.allows(FaultKind::Disk, *node))?;
+    Some((draft.allowed_fault("disk:bit-flip")?, node))
 }
 
 fn random_strikes(draft: &mut Draft) -> Vec<Strike> {

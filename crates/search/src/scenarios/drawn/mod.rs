@@ -4,6 +4,7 @@
 //! aim at the sites that the [map](crate::SystemMap) knows.
 
 mod cluster;
+mod handovers;
 mod mix;
 mod moves;
 mod repairs;
@@ -22,7 +23,7 @@ pub(super) const DRAWN: Scenario = Scenario::new(
         _ if !Mix::is_possible(draft) => 0,
         0 | 1 => 0,
         2 => 25,
-        _ => 50,
+        _ => 75,
     },
     |draft| {
         let mix = Mix::random(draft);
@@ -99,6 +100,7 @@ impl Cluster<'_> {
             Move::Leave if self.has_spare_node() => 1.5,
             Move::Leave => 0.5,
             Move::Swap | Move::Repair | Move::Depend | Move::Stall | Move::CutLink if !has_majority => 0.0,
+            Move::Carry | Move::Damage | Move::Outvote if !has_majority => 0.0,
             _ => 1.0,
         }
     }
@@ -106,7 +108,7 @@ impl Cluster<'_> {
     fn make(&mut self, next: Move) {
         match next {
             Move::Leave => self.leave(),
-            Move::Return => self.bring_any_back(),
+            Move::Return => self.welcome_back(),
             Move::Swap => self.swap(),
             Move::Shift => self.shift(),
             Move::Bounce => self.bounce(),
@@ -121,6 +123,9 @@ impl Cluster<'_> {
             Move::Stall => self.stall(),
             Move::CutLink => self.cut_link(),
             Move::Repair => self.repair(),
+            Move::Carry => self.carry(),
+            Move::Damage => self.damage_carrier(),
+            Move::Outvote => self.outvote(),
         }
     }
 }

@@ -18,6 +18,8 @@ const ONLY_READ_PERCENT: u32 = 25;
 const FINAL_READ_PERCENT: u32 = 45;
 /// The share of the returns in which the links open one direction after the other.
 const HALF_OPEN_PERCENT: u32 = 30;
+/// An operator may not know that a node is cut off. A change that it starts there must never take effect.
+const COMMAND_PERCENT_OF_ABSENCES: u32 = 30;
 const MAX_SHORT_WAIT_MS: u64 = 256;
 const MAX_WAIT_PERCENT: u16 = 160;
 const COMMAND_TIMES_MS: [u32; 6] = [1, 5, 15, 40, 150, 400];
@@ -41,7 +43,7 @@ impl Cluster<'_> {
         node.clone()
     }
 
-    /// A node that was just cut off gets requests that it can't complete. Then it may be cut off completely, and halted.
+    /// A node that was just cut off gets requests and commands that it can't complete. Then it may be cut off completely, and halted.
     pub(super) fn linger(&mut self, node: &NodeName) {
         let absence = self.absence(node);
         if absence.halt.is_some() {
@@ -50,6 +52,12 @@ impl Cluster<'_> {
         if self.draft.rng.chance(self.mix.doubt_percent) {
             self.ask(node, if absence.gate == Gate::Deaf { 60 } else { 20 });
         }
+        if !self.mix.commands.is_empty() && self.draft.rng.chance(COMMAND_PERCENT_OF_ABSENCES) {
+            let command = &self.mix.commands[self.draft.rng.below(self.mix.commands.len())];
+            self.round.inject(&command.fault, node);
+            self.round.sleep(Delay::Ms(self.draft.rng.pick(&COMMAND_TIMES_MS)));
+            self.round.restore(node);
+        }
         if matches!(absence.gate, Gate::Deaf | Gate::Mute) && self.draft.rng.chance(60) {
             self.wait();
             let gate = self.draft.rng.pick(&[Gate::Closed, Gate::Lagging]);
@@ -57,6 +65,15 @@ impl Cluster<'_> {
         }
         if self.mix.halts().next().is_some() && self.draft.rng.chance(self.mix.halt_percent) {
             self.strike(node, 100);
+        }
+    }
+
+    /// A node returns, and may be hit again while it catches up.
+    pub(super) fn welcome_back(&mut self) {
+        self.bring_any_back();
+        if let Some(node) = self.suspect.clone().filter(|_| self.draft.rng.chance(self.mix.aim_percent / 2)) {
+            let victim = self.interrupt(&node, 50);
+            self.undo_strike(&victim);
         }
     }
 

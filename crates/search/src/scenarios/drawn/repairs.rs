@@ -158,7 +158,7 @@ impl Cluster<'_> {
         self.round.send(Read, node, 1);
     }
 
-    fn cut_off_other(&mut self, node: &NodeName, choice: NodeChoice) {
+    pub(super) fn cut_off_other(&mut self, node: &NodeName, choice: NodeChoice) {
         self.suspect = Some(node.clone());
         let other = self.pick(choice);
         self.set_gate(&other, Gate::Closed);

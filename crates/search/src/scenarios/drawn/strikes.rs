@@ -12,6 +12,8 @@ use crate::scenarios::{Delay, Event, FaultName, Gate, NodeName};
 const MAP_PERCENT: u32 = 75;
 /// The share of the faults at a site of any node that hit this node. The others hit the node that the activity is about.
 const SOURCE_PERCENT: u32 = 70;
+/// The share of the sites of the load that are awaited at the target. The others may only exist at the leader, or at a follower.
+const TARGET_PERCENT_UNDER_LOAD: u32 = 60;
 /// The share of the waits for a file operation at which the other threads go on for a while.
 const HOLD_PERCENT: u32 = 15;
 const MAX_FILE_OPERATION: u16 = 8;
@@ -19,8 +21,8 @@ const MAX_FILE_SITE: u16 = 12;
 /// The writes that were just sent are over by then.
 const WRITE_TIME: Delay = Delay::FailoverPercent(15);
 const FAILOVER_TIME: Delay = Delay::FailoverPercent(110);
-/// A steady load has sent about one period of writes by then.
-const LOAD_TIME: Delay = Delay::Ms(1_500);
+/// Snapshots and flushes may run on timers.
+const LOAD_TIME: Delay = Delay::Ms(800);
 /// The longest wait in real time, where nodes can't be stopped.
 const MAX_DELAY_MS: u64 = 256;
 /// The share of the short cuts that lose their messages. The others only delay them.
@@ -78,31 +80,33 @@ impl Cluster<'_> {
             self.strike(node, halt_percent);
             return node.clone();
         };
-        let needs_load = activity == Activity::Load && !self.mix.has_load;
-        if needs_load {
-            self.round.steady_load(true);
-        }
         let timeout = if activity == Activity::Load { LOAD_TIME } else { aim.timeout };
         let victim = self.await_site(&aim, node, timeout);
         let mix = self.mix;
         let strikes = Vec::from_iter(mix.strikes.iter().filter(|strike| strike.kind() == Some(aim.fault)));
         let strike = self.draft.rng.pick(&strikes);
         self.apply(strike, &victim);
-        if needs_load {
-            self.round.steady_load(false);
-        }
         victim
     }
 
     /// Returns the node to hit.
     fn await_site(&mut self, aim: &Aim, node: &NodeName, timeout: Delay) -> NodeName {
         let event = aim.site.event(aim.number, self.holds_thread());
-        if aim.is_at_own_node && matches!(aim.site, Site::File(_)) {
-            self.round.await_event(event, node, timeout);
-            return node.clone();
+        let is_under_load = self.activity == Activity::Load;
+        // All nodes handle the same writes, but a log line counts at any of them.
+        let is_at_node = aim.is_at_own_node || (is_under_load && self.draft.rng.chance(TARGET_PERCENT_UNDER_LOAD));
+        let is_line = matches!(aim.site, Site::Log(_));
+        let source = if is_at_node && !is_line {
+            self.round.await_event(event.clone(), node, timeout);
+            None
+        } else {
+            Some(self.round.await_anywhere(&self.new_name("source"), event.clone(), timeout))
+        };
+        if is_under_load {
+            self.draft.write_during_wait(self.round);
         }
-        let repetitions = if matches!(aim.site, Site::Log(_)) { aim.number.get() } else { 1 };
-        let mut source = self.round.await_anywhere(&self.new_name("source"), event.clone(), timeout);
+        let Some(mut source) = source else { return node.clone() };
+        let repetitions = if is_line { aim.number.get() } else { 1 };
         for _ in 1..repetitions {
             source = self.round.await_anywhere(&self.new_name("source"), event.clone(), WRITE_TIME);
         }

@@ -17,12 +17,12 @@ use side_faults::{crash_all, hit_carriers, interrupt, run_maintenance, slow_down
 pub(super) const RELAY: Scenario = Scenario::new(
     "relay",
     "keeps a bare majority connected, and swaps one node after each success",
-    |draft| if draft.plan.voters().len() >= 3 && !Exit::allowed(draft).is_empty() { 80 } else { 0 },
+    |draft| if draft.plan.voters().len() >= 3 && !Exit::allowed(draft).is_empty() { 60 } else { 0 },
     build,
 );
 
 /// The rounds of a leg have the same [`Mix`].
-const LEGS: [usize; 2] = [3, 4];
+const LEGS: [usize; 2] = [2, 3];
 const MAX_ROUNDS_PER_LEG: u64 = 8;
 const MIN_ROUNDS_PER_LEG: u64 = 3;
 /// Heartbeats cost CPU time, so a system with slow failovers gets fewer rounds: about as many as its failovers fit into this time.

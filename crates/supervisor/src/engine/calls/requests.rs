@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::libc;
 use nix::unistd::Pid;
-use rashomon_control::{Breakpoint, DiskRequest, HostId, HostStatus, Request};
+use rashomon_control::{DiskRequest, HostId, HostStatus, Request};
 use rashomon_core::Time;
 use rashomon_disk::Disk;
 use rashomon_disk::model::Loss;
@@ -17,6 +17,7 @@ use serde::Serialize;
 
 use super::{Action, Call, DONE, Handled, Memory, OnSignal, Ptr, Supervisor, Wait};
 use crate::engine::budget::HostSpending;
+use crate::engine::holds::hold_of;
 use crate::engine::host::Host;
 use crate::engine::sites::AwaitedOperations;
 use crate::sys;
@@ -114,8 +115,7 @@ impl Supervisor {
                 response.send(Ok(()))
             }
             Request::SetBreakpoint(host, breakpoint) => {
-                let hold = if let Some(Breakpoint::Hold(options)) = &breakpoint { Some(*options) } else { None };
-                self.set_awaited_hold(host, hold);
+                self.set_awaited_hold(host, breakpoint.as_ref().and_then(hold_of));
                 let host = self.host_mut(host);
                 host.breakpoint = breakpoint;
                 host.resume();

@@ -55,8 +55,12 @@ impl Supervisor {
 
     /// If a probe can be at this address, this notes that the thread has reached it.
     pub(super) fn reach_site(&mut self, thread: Pid, address: u64) -> Option<FileSite> {
-        let site = self.site_in(self.threads.get(&thread)?.process, address)?;
-        self.programs.mark_reached(site);
+        let thread = self.threads.get(&thread)?;
+        let host = thread.host;
+        let site = self.site_in(thread.process, address)?;
+        if let Some(function) = self.programs.mark_reached(site).map(Into::into) {
+            self.note_first_call(host, function);
+        }
         Some(site)
     }
 

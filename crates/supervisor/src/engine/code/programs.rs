@@ -63,13 +63,15 @@ impl Programs {
         &self.files[index.0]
     }
 
-    pub(super) fn mark_reached(&mut self, (index, site): FileSite) {
+    /// Returns the name of the function of a server that starts there, if no run has called it before.
+    pub(super) fn mark_reached(&mut self, (index, site): FileSite) -> Option<&str> {
         let file = &mut self.files[index.0];
-        if let Some(block) = file.map.block_at(site.offset)
-            && !std::mem::replace(&mut file.is_reached[block], true)
-        {
-            file.first_reached_in_run.0.insert(block as u32);
+        let block = file.map.block_at(site.offset)?;
+        if std::mem::replace(&mut file.is_reached[block], true) {
+            return None;
         }
+        file.first_reached_in_run.0.insert(block as u32);
+        file.map.function_starting_at(site).filter(|_| file.is_server && !file.is_python)
     }
 
     pub(super) fn unreached_blocks(&self, index: FileIndex) -> Vec<Site> {

@@ -16,6 +16,7 @@ use super::Supervisor;
 use super::code::FileSite;
 use crate::{HeldThread, HoldCause};
 use awaited::AwaitedHold;
+pub(super) use awaited::hold_of;
 pub(super) use call_places::CallKind;
 use preemption::Preempter;
 
@@ -69,6 +70,10 @@ impl Supervisor {
     /// Sets the probes for holds in a process that has loaded code.
     pub(super) fn set_hold_probes(&mut self, process: Pid) {
         let Some(host) = self.threads.get(&process).map(|thread| thread.host) else { return };
+        // A start takes no time, so it would be over before the next round of the search.
+        if self.awaits_function(host) {
+            self.add_code_candidates(host);
+        }
         let candidates = self.host(host).holds.awaited.code_candidates();
         self.set_probes(process, &candidates);
         self.set_preemption_probes(host, process);

@@ -15,6 +15,7 @@ use crate::engine::calls::{Call, nr};
 use crate::engine::{Supervisor, call_name};
 
 const OPENS: [u64; 3] = [nr::creat, nr::open, nr::openat];
+const REMOVALS: [u64; 2] = [nr::unlink, nr::unlinkat];
 
 #[derive(Default)]
 pub(in crate::engine) struct FileOperations {
@@ -105,7 +106,9 @@ impl FileOperations {
         let pattern = file_pattern(file);
         let kind = format!("{} of {pattern}", call_name(call.number));
         let mut site = kind.clone();
-        let previous = self.previous_calls.insert((call.host, pattern), call.number);
+        // An old segment is removed while a newer one with the same pattern is in use.
+        let is_removal = REMOVALS.contains(&call.number);
+        let previous = if is_removal { None } else { self.previous_calls.insert((call.host, pattern), call.number) };
         // What precedes an open belongs to another use of the file.
         if let Some(previous) = previous.filter(|previous| *previous != call.number && !OPENS.contains(&call.number)) {
             site += &format!(" after {}", call_name(previous));

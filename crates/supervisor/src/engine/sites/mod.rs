@@ -1,6 +1,7 @@
 //! Sites are the named points at which a host can be stopped. This notes when hosts reach them, which never changes a run.
 
 mod file_operations;
+mod functions;
 mod log_lines;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use super::Supervisor;
 use super::clock::after;
 use crate::{SiteName, SiteVisit, VisitedSite};
 pub(super) use file_operations::{AwaitedOperations, FileOperations};
+use functions::FirstCalls;
 
 /// Further sites of each type are not listed. Random names without digits could make them endless.
 const MAX_SITES: usize = 300;
@@ -24,7 +26,9 @@ const VISIT_DURATION: Duration = Duration::from_millis(20);
 pub(super) struct Visits {
     files: BTreeMap<String, SiteState>,
     log_lines: BTreeMap<String, SiteState>,
+    functions: BTreeMap<String, SiteState>,
     count: usize,
+    first_calls: FirstCalls,
 }
 
 #[derive(Default)]
@@ -39,6 +43,7 @@ impl Visits {
         match name {
             SiteName::File(name) => (&mut self.files, name),
             SiteName::LogLine(text) => (&mut self.log_lines, text),
+            SiteName::Function(name) => (&mut self.functions, name),
         }
     }
 
@@ -69,12 +74,14 @@ impl Visits {
         }
     }
 
-    /// Converts all times.
+    /// Converts all times. A function may be listed several times.
     pub(super) fn finish(self, since_origin: impl Fn(Time) -> Time) -> Vec<VisitedSite> {
         let files = self.files.into_iter().map(|(name, site)| (SiteName::File(name), site));
         let log_lines = self.log_lines.into_iter().map(|(text, site)| (SiteName::LogLine(text), site));
-        let mut sites =
-            Vec::from_iter(files.chain(log_lines).map(|(name, site)| VisitedSite { name, visits: site.visits }));
+        let functions = self.functions.into_iter().map(|(name, site)| (SiteName::Function(name), site));
+        let all = files.chain(log_lines).chain(functions);
+        let mut sites = self.first_calls.0;
+        sites.extend(all.map(|(name, site)| VisitedSite { name, visits: site.visits }));
         for visit in sites.iter_mut().flat_map(|site| &mut site.visits) {
             visit.at = since_origin(visit.at);
             visit.stopped_at = visit.stopped_at.map(&since_origin);

@@ -45,7 +45,7 @@ impl Supervisor {
         if is_held {
             let sites = if options.sites.are_in_code() { HoldSites::Call } else { options.sites };
             let again = HoldOptions { sites, function: None, place: Some(place.hash.0 as u32), ..options };
-            self.end_search(call.thread, place.describe(), (sites != HoldSites::Clock).then_some(again));
+            self.end_search(call.thread, place.describe(), None, (sites != HoldSites::Clock).then_some(again));
         }
         is_held
     }

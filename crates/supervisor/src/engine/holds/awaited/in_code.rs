@@ -67,7 +67,8 @@ impl Search {
 }
 
 impl Supervisor {
-    pub(super) fn add_code_candidates(&mut self, host: HostId) {
+    pub(in crate::engine::holds) fn add_code_candidates(&mut self, host: HostId) {
+        let allows_other_places = !self.awaits_function(host);
         let servers = self.servers_on(host);
         let awaited = &mut self.hosts[usize::from(host.0)].holds.awaited;
         let State::Searching(search) = &mut awaited.state else { return };
@@ -88,7 +89,7 @@ impl Supervisor {
             }
         }
         let requested = Vec::from_iter(files.iter().map(|(file, _)| (*file, &awaited.requested_sites[file][..])));
-        let added = search.choose_sites(&files, &requested);
+        let added = search.choose_sites(if allows_other_places { &files } else { &[] }, &requested);
         let sites = Vec::from_iter(added.keys().copied());
         awaited.code_candidates.extend(added);
         for id in servers {
@@ -106,11 +107,13 @@ impl Supervisor {
             awaited.code_candidates.insert(site, passing_hits - 1);
             return false;
         }
-        let again = match locate(&self.programs.file(site.0).map, options.sites, site.1) {
+        let located = locate(&self.programs.file(site.0).map, options.sites, site.1);
+        let again = match located {
             Some((name, index)) => HoldOptions { function: Some(name_hash(name)), place: Some(index), ..options },
             None => HoldOptions { function: None, place: Some(site.1.offset as u32), ..options },
         };
-        self.end_search(id, self.programs.describe(site), Some(again));
+        let function = located.map(|(name, _)| name.into());
+        self.end_search(id, self.programs.describe(site), function, Some(again));
         true
     }
 }

@@ -13,19 +13,35 @@ use std::time::Duration;
 
 use nix::unistd::Pid;
 use rashomon_binary::Site;
-use rashomon_control::HostId;
+use rashomon_control::{Breakpoint, HostId};
 use rashomon_core::{HoldOptions, HoldSites, Rng, Time};
 
 use crate::HoldCause;
 use crate::engine::Supervisor;
 use crate::engine::clock::after;
 use crate::engine::code::{FileIndex, FileSite};
+use crate::engine::holds::code_places::name_hash;
 use crate::engine::host::BREAKPOINT_PAUSE;
 
 /// The candidates double after this time, in which a few requests arrive.
 const ROUND: Duration = Duration::from_millis(25);
 /// The interesting file operations are rare, so they are worth a longer wait.
 const FILE_ROUND: Duration = Duration::from_millis(200);
+/// Long enough for the other threads to respond, and for many timers to save what they see.
+const FUNCTION_HOLD_US: u32 = 250_000;
+
+/// `None` if the breakpoint needs no search for a place.
+pub(in crate::engine) fn hold_of(breakpoint: &Breakpoint) -> Option<HoldOptions> {
+    match breakpoint {
+        Breakpoint::Hold(options) => Some(*options),
+        Breakpoint::Function(name) => {
+            let hash = name_hash(name);
+            let sites = HoldSites::Function;
+            Some(HoldOptions { sites, max_us: FUNCTION_HOLD_US, seed: hash, place: Some(0), function: Some(hash) })
+        }
+        _ => None,
+    }
+}
 
 /// The state of one host.
 #[derive(Default)]
@@ -59,6 +75,8 @@ enum State {
         until: Time,
         /// `for 20 ms in wal.Save (etcd+0x5f1c20)`.
         description: String,
+        /// The function of the place, if it is in the code and has a name.
+        function: Option<String>,
     },
 }
 
@@ -118,8 +136,11 @@ impl Supervisor {
         awaited.source = options.map(|options| Source::new(options, host));
         awaited.code_candidates.clear();
         awaited.requested_sites.clear();
-        if let State::Holding { thread, .. } = std::mem::take(&mut awaited.state) {
+        if let State::Holding { thread, until, function, .. } = std::mem::take(&mut awaited.state) {
             self.release(thread);
+            if let Some(function) = function.filter(|_| until <= self.clock.now()) {
+                self.note_hold_in_function(host, function, until);
+            }
         }
         if options.is_some() {
             self.release_preempted(host);
@@ -131,12 +152,14 @@ impl Supervisor {
         let host = self.threads[&id].host;
         self.set_awaited_hold(host, Some(options));
         self.advance_awaited_hold(host, id);
-        self.end_search(id, place, None);
+        self.end_search(id, place, None, None);
     }
 
     /// Describes the hold, once it has lasted long enough.
     pub(in crate::engine) fn completed_hold(&self, host: HostId) -> Option<String> {
-        let State::Holding { thread, until, description } = &self.host(host).holds.awaited.state else { return None };
+        let State::Holding { thread, until, description, .. } = &self.host(host).holds.awaited.state else {
+            return None;
+        };
         let is_complete = *until <= self.clock.now() && self.threads.contains_key(thread);
         is_complete.then(|| description.clone())
     }
@@ -163,7 +186,7 @@ impl Supervisor {
     }
 
     /// Holds this thread, which the caller must leave stopped. See [`HoldCause::Awaited`] for `again`.
-    fn end_search(&mut self, id: Pid, place: String, again: Option<HoldOptions>) {
+    fn end_search(&mut self, id: Pid, place: String, function: Option<String>, again: Option<HoldOptions>) {
         let now = self.clock.now();
         let awaited = self.awaited_hold(self.threads[&id].host);
         let Some(search) = awaited.search() else { return };
@@ -172,9 +195,13 @@ impl Supervisor {
             0 => place.clone(),
             ns => format!("for {} {place}", rashomon_core::duration(ns)),
         };
-        awaited.state = State::Holding { thread: id, until, description };
+        awaited.state = State::Holding { thread: id, until, description, function };
         // The fault needs some time to hit.
         self.hold_until(id, after(until, BREAKPOINT_PAUSE), place, HoldCause::Awaited { again });
+    }
+
+    pub(super) fn awaits_function(&self, host: HostId) -> bool {
+        matches!(self.host(host).breakpoint, Some(Breakpoint::Function(_)))
     }
 
     fn awaited_hold(&mut self, host: HostId) -> &mut AwaitedHold {
