@@ -115,7 +115,10 @@ impl VirtualRun {
         let Some(deadline) = children.deadline else { return true };
         // Only the repetition shows that our breakpoints have not caused a crash.
         let has_crash = self.checked.verdict.failures.iter().any(|failure| failure.signature.is_crash());
-        let is_cheap = self.duration <= CHEAP_RUN.max(time_until(deadline.at) / REMAINING_TIME_PART);
+        // The proof of a stalled majority may take minutes, and its report needs no events.
+        let has_long_proof = self.checked.run.observed.stalled_majority.is_some();
+        let spare_time = if has_long_proof { Duration::ZERO } else { time_until(deadline.at) / REMAINING_TIME_PART };
+        let is_cheap = self.duration <= CHEAP_RUN.max(spare_time);
         !self.is_cut_off && (is_cheap || (has_crash && self.has_probes))
     }
 

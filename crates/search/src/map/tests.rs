@@ -63,6 +63,34 @@ fn a_site_of_one_run_comes_before_a_site_of_all_runs() {
 }
 
 #[test]
+fn all_sites_of_a_recovery_are_rare_even_if_other_work_has_them_too() {
+    let mut run = survey(&[("open of lock", 10), ("fsync of log", 1000)]);
+    run.sightings.iter_mut().for_each(|sighting| sighting.activity = Activity::Recovery);
+    let mut map = SystemMap::default();
+    map.learn_sites(&run, &settings(&[]), None);
+    let targets = || Targets::new(&map, &settings(&[]));
+    let first = |seed| targets().aim(&Activity::Recovery, KILL, &mut Rng::from_seed(seed)).unwrap().site;
+    let at_log = (0..PLANS).filter(|seed| first(*seed) == site("fsync of log")).count();
+    assert!((450..550).contains(&at_log), "{at_log}");
+    assert_eq!(targets().file_sites(&Activity::Recovery), 2);
+}
+
+#[test]
+fn a_function_is_only_a_target_for_holds_and_asks_for_no_settings() {
+    let mut run = survey(&[("", 10)]);
+    run.sightings[0].site = "code:install".to_owned().into();
+    let mut map = SystemMap::default();
+    map.learn_sites(&run, &settings(&[("threshold", "3")]), None);
+    let rng = &mut Rng::from_seed(1);
+    let mut targets = Targets::new(&map, &settings(&[]));
+    let aim = targets.aim(&Activity::CatchUp, KILL, rng).unwrap();
+    let event = aim.site.event(aim.number, false);
+    assert_eq!(("code:install".parse(), Site::of_event(&event)), (Ok(event), Some(aim.site)));
+    assert!(targets.without_code().aim(&Activity::CatchUp, KILL, rng).is_none());
+    assert!(map.settings_for_rare_site(rng).is_none());
+}
+
+#[test]
 fn a_pair_with_a_finding_is_avoided_until_the_next_night() {
     let mut map = SystemMap::default();
     let run = Survey { hits: vec![kill_at("a")], ..survey(&[("a", 10), ("b", 10)]) };

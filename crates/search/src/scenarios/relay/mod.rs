@@ -17,7 +17,7 @@ use side_faults::{crash_all, hit_carriers, interrupt, run_maintenance, slow_down
 pub(super) const RELAY: Scenario = Scenario::new(
     "relay",
     "keeps a bare majority connected, and swaps one node after each success",
-    |draft| if draft.plan.voters().len() >= 3 && !Exit::allowed(draft).is_empty() { 60 } else { 0 },
+    |draft| if draft.plan.voters().len() >= 3 && !Exit::allowed(draft).is_empty() { 75 } else { 0 },
     build,
 );
 
