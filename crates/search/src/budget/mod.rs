@@ -12,7 +12,6 @@ use rashomon_core::Rng;
 use rashomon_nemesis::{FaultKind, Site};
 use rashomon_plan::WholePlan;
 use rashomon_system::Plan;
-use rashomon_verdict::Signature;
 
 use crate::scenarios::RACES;
 use crate::{KnownFindings, RunRecord, RunStatus};
@@ -22,6 +21,8 @@ use shares::{RunClass, TimeShares};
 
 /// A plan that is half as likely to pass as another one runs an eighth as often.
 const AVOIDANCE_EXPONENT: i32 = 3;
+/// The map already avoids the site of a finding. And the next bug in a snapshot needs the same settings as the last one.
+const AVOIDANCE_EXPONENT_WITH_SITES: i32 = 1;
 /// Even a plan that is sure to fail runs sometimes. Other bugs and goals may need the same faults.
 const MIN_RUN_PER_MILLE: u32 = 30;
 /// A plan is compared with this many earlier ones of its scenario. So a risk that they all share, such as an option of the user, skips none.
@@ -73,8 +74,6 @@ impl PlanFeatures {
 pub(crate) struct Budget {
     shares: TimeShares,
     risks: Risks,
-    /// Those that a run has had.
-    findings: BTreeSet<Signature>,
     pairs: PairCoverage,
     /// By scenario: the triggers of the last seeds, whether they have run or not.
     recent_plans: BTreeMap<Option<String>, VecDeque<BTreeSet<Feature>>>,
@@ -141,7 +140,8 @@ impl Budget {
         let own_chance = self.risks.chance_to_pass(&plan.triggers);
         let chances = self.recent_plans[&plan.scenario].iter().map(|other| self.risks.chance_to_pass(other));
         let best_chance = chances.fold(own_chance, f64::max);
-        let run_per_mille = (own_chance / best_chance).powi(AVOIDANCE_EXPONENT) * 1000.0;
+        let exponent = if plan.is_aimed_at_sites { AVOIDANCE_EXPONENT_WITH_SITES } else { AVOIDANCE_EXPONENT };
+        let run_per_mille = (own_chance / best_chance).powi(exponent) * 1000.0;
         !Rng::stream(seed, "swarm: trigger").per_mille(MIN_RUN_PER_MILLE.max(run_per_mille as u32))
     }
 
@@ -156,9 +156,7 @@ impl Budget {
         self.shares.end_run(&plan.class(), run.seconds);
         // The search may still pass, and the faults of a known finding are the likeliest to show another bug.
         let new = run.violations().into_iter().filter(|failure| known.link_in(failure, run).is_none());
-        let mut findings = BTreeSet::from_iter(new.map(|failure| failure.identity().clone()));
-        // At first, the map only avoids the site and the fault. The next bug of a snapshot needs the same settings as the last one.
-        findings.retain(|finding| !self.findings.insert(finding.clone()) || !plan.is_aimed_at_sites);
+        let findings = new.map(|failure| failure.identity().clone()).collect();
         self.risks.add_run(plan.triggers, findings);
     }
 }

@@ -121,19 +121,22 @@ fn a_trigger_that_needs_two_features_is_avoided_less() {
 }
 
 #[test]
-fn the_settings_of_a_run_that_aims_at_sites_are_only_avoided_if_its_finding_recurs() {
-    let mut budget = Budget::default();
-    let aimed = PlanFeatures { is_aimed_at_sites: true, ..plan(5) };
-    let mut fail = |seed| {
-        assert!(budget.admit(seed, aimed.clone(), &[FaultKind::Kill].into()));
-        budget.observe(
-            &RunRecord { seed, outcome: RunStatus::Invalid, ..RunRecord::default() },
-            &KnownFindings::default(),
-        );
-        budget.risks.chance_to_pass(&aimed.triggers)
+fn a_setting_that_fails_half_of_its_runs_is_avoided_less_in_plans_that_aim_at_sites() {
+    let percent_with_setting = |is_aimed_at_sites| {
+        let mut budget = Budget::default();
+        let mut admitted = Vec::new();
+        for seed in 0..SEEDS {
+            if budget.admit(seed, PlanFeatures { is_aimed_at_sites, ..plan(seed) }, &BTreeSet::new()) {
+                let (outcome, seconds) = failing_if(|seed| seed.is_multiple_of(10))(seed);
+                budget
+                    .observe(&RunRecord { seed, outcome, seconds, ..RunRecord::default() }, &KnownFindings::default());
+                admitted.push(seed);
+            }
+        }
+        percent_run(&admitted, has_setting)
     };
-    assert!(fail(1) > 0.99);
-    assert!(fail(2) < 0.7);
+    let [aimed, other] = [true, false].map(percent_with_setting);
+    assert!(aimed > 35 && other * 3 < aimed * 2, "{aimed}% against {other}%");
 }
 
 #[test]

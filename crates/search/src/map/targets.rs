@@ -20,6 +20,8 @@ const SPARE_WAIT_WITH_HOLD_MS: u32 = 400;
 const MAX_WAIT_MS: u32 = 2_500;
 /// The later calls of a visit, such as the chunks of a snapshot, mostly resemble these.
 const MAX_CALL: u32 = 6;
+/// A site that only this share of the runs reach gets the highest weight. A rarer one is mostly missed.
+const MIN_SHARE_OF_RUNS: f64 = 0.1;
 const RANDOM_STEPS: usize = 1 << 24;
 
 /// The part of the map that a plan can reach.
@@ -53,7 +55,7 @@ impl Targets {
             let failed = map.failed_pairs.iter().filter(|(failed, _)| failed == site);
             let failed_faults = BTreeSet::from_iter(failed.map(|(_, fault)| *fault));
             for entry in &of_site.activities {
-                let weight = chance_to_reach(of_site, entry, settings) * rarity(entry, map.runs);
+                let weight = chance_to_reach(of_site, entry, settings) * rarity(of_site, entry, map.runs);
                 targets.push(Target {
                     site: site.clone(),
                     entry: entry.clone(),
@@ -128,14 +130,18 @@ fn chance_to_reach(site: &SiteEntry, entry: &ActivityEntry, settings: &BTreeMap<
     of_period * of_waits * of_settings
 }
 
-/// Near 1 if the site only occurs during this activity, and in few runs. A random fault hits the frequent ones anyway.
-fn rarity(entry: &ActivityEntry, runs: u64) -> f64 {
+/// High if the site only occurs during this activity, and in few runs. A random fault hits the frequent ones anyway.
+fn rarity(site: &SiteEntry, entry: &ActivityEntry, runs: u64) -> f64 {
+    let runs = runs.max(1) as f64;
+    let seen = entry.seen.max(1) as f64;
     // The first sync after a crash has the same name as all others, but no random fault hits it.
-    let is_start = matches!(entry.activity, Activity::Recovery | Activity::Repair);
-    let (special, all) = if is_start { (entry.seen_at_own_node, entry.seen) } else { (entry.seen, entry.visits) };
-    let share_of_activity = special.max(1) as f64 / all.max(special).max(1) as f64;
-    let visits_per_run = all as f64 / runs.max(1) as f64;
-    (share_of_activity / (1.0 + visits_per_run)).sqrt()
+    if matches!(entry.activity, Activity::Recovery | Activity::Repair) {
+        let share_of_own_node = entry.seen_at_own_node.max(1) as f64 / seen;
+        return (share_of_own_node / (1.0 + seen / runs)).sqrt();
+    }
+    let visits = seen.max(entry.visits as f64);
+    let share_of_runs = MIN_SHARE_OF_RUNS.max(site.runs as f64 / runs);
+    (seen / visits / (1.0 + visits / runs) / share_of_runs).sqrt()
 }
 
 /// `None` if no item has any weight. Then it draws no random number.

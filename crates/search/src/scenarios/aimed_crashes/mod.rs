@@ -45,7 +45,7 @@ fn weight(draft: &Draft) -> u32 {
         // Locks store little, and their clients mostly wait.
         1 if draft.plan.workload.has_leases() => 25,
         1 => 100,
-        _ => 25,
+        _ => 20,
     }
 }
 

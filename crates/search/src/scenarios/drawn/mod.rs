@@ -36,7 +36,7 @@ pub(super) const DRAWN: Scenario = Scenario::new(
 pub(super) const REPAIRS: Scenario = Scenario::new(
     "repairs",
     "a node falls behind or is replaced, its repair is interrupted, and then the cluster depends on it",
-    |draft| if Mix::is_possible(draft) && draft.plan.voters().len() >= 3 { 45 } else { 0 },
+    |draft| if Mix::is_possible(draft) && draft.plan.voters().len() >= 3 { 65 } else { 0 },
     |draft| {
         let mix = Mix::for_repairs(draft);
         build(draft, &mix);
