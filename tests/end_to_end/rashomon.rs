@@ -142,7 +142,7 @@ pub(crate) fn can_install(system: &str) -> bool {
 /// One `rashomon test`, and the folder with its results.
 pub(crate) struct Run {
     pub(crate) output: CommandOutput,
-    results: TempDir,
+    pub(crate) results: TempDir,
 }
 
 impl Run {

@@ -55,6 +55,30 @@ fn a_race_without_a_system_call_is_found_and_named_and_repeats() {
 }
 
 #[test]
+fn a_fault_can_wait_for_a_thread_in_one_function_and_never_takes_another() {
+    let Some(server) = Server::build(&[]) else { return };
+    let pause = "--nemesis pause --fault-duration 100ms --fault-gap 500ms --fault-when";
+    let run = server.test(&format!("--set defect=race {pause} code:lock_again"));
+    run.output.expect_code(1);
+    assert!(run.read("holds.log").lines().all(|hold| hold.contains(" in lock_again (server+0x")));
+    assert!(run.read("verdict.json").contains("code:lock_again"));
+    for function in ["defragment_lists", "renamed_function"] {
+        server.test(&format!("{pause} code:{function}")).output.expect_printed(2, &["still waited for their event"]);
+    }
+}
+
+#[test]
+fn a_search_learns_the_functions_of_a_server_as_sites() {
+    let Some(server) = Server::build(&[]) else { return };
+    let run = server.test("--nemesis pause --for 1s --threads 1");
+    let searches = fs::read_dir(run.results.path().join("campaigns")).unwrap().next().unwrap().unwrap().path();
+    let map = fs::read_to_string(searches.join("map.json")).unwrap();
+    assert!(map.contains("code:append_value") && !map.contains("defragment_lists"), "{map}");
+    // No fault has hit it, and only an earlier run would tell whether it is rare.
+    assert!(!fs::read_to_string(searches.join("latest/summary.json")).unwrap().contains("code:append_value"));
+}
+
+#[test]
 fn a_thread_that_spins_ends_the_holds() {
     let Some(server) = Server::build(&[]) else { return };
     // Otherwise nearly all requests would time out.

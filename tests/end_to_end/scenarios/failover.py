@@ -10,6 +10,7 @@ long-catch-up   rejects writes after it has lost a peer, until it has sent many 
 full-queue      a queue that rejects values beyond its capacity
 slow-join       after a replacement, rejects writes without all original peers, because the new node does not vote yet
 needs-all       a bug: it ignores writes without all peers
+stays-stuck     a bug: like needs-all, and after it has lost a peer, the last node never responds again
 stale-read      a bug: it returns an empty list without any peer
 livelock        a bug: like long-catch-up, but it never gets past the first chunk
 stale-start     a bug: it returns an empty list for a moment after its start
@@ -47,6 +48,7 @@ lost_after_s = heartbeat_s + MAX_ROUND_TRIP_S
 started_at = time.monotonic()
 last_pong = {peer: started_at for peer in addresses if peer != own_address}
 needs_catch_up = mode in ["long-catch-up", "livelock"]
+is_stuck = threading.Event()
 
 
 def ping(peer):
@@ -118,6 +120,9 @@ def handle(method, file, body):
     """Returns a status and a body, or None."""
     # By then, this node has noticed a lost peer.
     time.sleep(lost_after_s * 1.2)
+    if mode == "stays-stuck" and own_address == addresses[-1] and (outages() or is_stuck.is_set()):
+        is_stuck.set()
+        return None
     if mode == "full-queue":
         return handle_queue(method, file, body)
     if method == "GET":
@@ -134,7 +139,7 @@ def handle(method, file, body):
         return None
     if mode == "slow-join" and any(FOLDER.glob("replaced-*")) and lacks_original_peer():
         return 503, None
-    if mode == "needs-all" and outages():
+    if mode in ["needs-all", "stays-stuck"] and outages():
         return None
     if mode == "outage" and 0 < time.monotonic() - started_at - HANG_AFTER_S < OUTAGE_S:
         return 503, None

@@ -94,6 +94,14 @@ fn a_stall_is_found_even_if_requests_have_a_long_deadline() {
 }
 
 #[test]
+fn a_node_that_stays_stuck_after_a_stalled_majority_gets_no_second_proof() {
+    let Some(run) = relay("--set mode=stays-stuck") else { return };
+    run.output.expect_printed(1, &["liveness: stalled majority"]);
+    assert_eq!(run.verdict()["failures"].as_array().unwrap().len(), 1, "{}", run.output);
+    assert!(run.read("observations.json").contains("the wait was cut short"), "{}", run.output);
+}
+
+#[test]
 fn a_catch_up_that_repeats_itself_is_a_livelock() {
     let Some(run) = relay("--set mode=livelock") else { return };
     run.output.expect_printed(1, &["liveness: livelocked majority"]);

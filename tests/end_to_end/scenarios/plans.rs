@@ -22,7 +22,7 @@ fn etcd(options: &str) -> TestOptions {
 #[track_caller]
 fn expect_pinned(option: &str, follows: impl Fn(&Plan) -> bool) -> Vec<Plan> {
     let options = etcd(option);
-    let plans = Vec::from_iter((1..=13).map(|seed| random_plan(&options, seed).unwrap()));
+    let plans = Vec::from_iter((1..=40).map(|seed| random_plan(&options, seed).unwrap()));
     assert!(plans.iter().all(follows));
     let scenarios = BTreeSet::from_iter(plans.iter().filter_map(|plan| plan.origin.scenario.as_deref()));
     assert!(scenarios.is_superset(&["relay", "timed"].into()) && scenarios.len() > 2, "{scenarios:?}");
