@@ -55,9 +55,14 @@ impl Run<'_> {
         self.stop.is_requested() || self.is_stalled.get() || !self.cluster.unexpected_exits().is_empty()
     }
 
-    /// Whether a round has proven that a connected majority stalls. Each proof of a liveness failure takes `ready_s`, and one is enough.
+    /// Whether a round has proven that a connected majority stalls.
     pub(crate) fn has_stalled_majority(&self) -> bool {
         self.round_log.borrow().stalled_majority.is_some()
+    }
+
+    /// Each proof of a liveness failure takes `ready_s`. One is enough, unless it may be a known finding, which would let the run pass.
+    pub(crate) fn skips_liveness_proofs(&self) -> bool {
+        self.has_stalled_majority() && !self.plan.long_run.keep_going
     }
 
     /// One reader for each node that receives the final reads.

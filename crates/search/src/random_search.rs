@@ -121,8 +121,8 @@ impl RandomSearch {
                 if self.map.is_some() && !random_plan(&self.options, seed).is_ok_and(|of_seed| of_seed == plan) {
                     plan.origin.command = self.folder_of(seed).as_deref().map(command_for_saved);
                 }
-                // A long run ends at its first violation, and can't tell whether that is known.
-                plan.long_run.keep_going |= plan.is_long() && !self.known.blocks.is_empty();
+                // A run can't tell whether its first violation is known.
+                plan.long_run.keep_going |= plan.saves_time_after_violation() && !self.known.blocks.is_empty();
                 Ok((plan, self.request(seed)))
             }
             Err(error) => {

@@ -12,7 +12,7 @@ const LONGEST_SHORT_RUN_MS: u64 = 60_000;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LongRun {
-    /// Whether the run continues after a violation.
+    /// Whether the run continues after a violation, with all its checks. See [`Plan::saves_time_after_violation`].
     pub keep_going: bool,
     /// The disk space for the history and the logs of the servers; `None` keeps everything.
     pub disk_budget_bytes: Option<u64>,
@@ -47,6 +47,13 @@ impl Plan {
             // Rounds send few requests, and their time limit is only a bound.
             && !self.has_rounds()
             && (self.load.time_limit_ms > LONGEST_SHORT_RUN_MS || self.long_run.disk_budget_bytes.is_some())
+    }
+
+    /// Whether one violation may hide others, unless [`LongRun::keep_going`] is set: a long run ends, and rounds with a stalled majority
+    /// prove no further liveness failure.
+    #[must_use]
+    pub fn saves_time_after_violation(&self) -> bool {
+        self.is_long() || (self.has_rounds() && self.system.info().majority_serves)
     }
 
     /// Whether models, invariants or guards of the user read the whole history, so that it must stay one file.

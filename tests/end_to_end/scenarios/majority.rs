@@ -102,6 +102,15 @@ fn a_node_that_stays_stuck_after_a_stalled_majority_gets_no_second_proof() {
 }
 
 #[test]
+fn a_known_stalled_majority_hides_no_node_that_stays_stuck() {
+    let known = tempfile::NamedTempFile::with_suffix(".toml").unwrap();
+    std::fs::write(&known, "[[known]]\nsignature = \"liveness: stalled majority\"\nlink = \"T-1\"\n").unwrap();
+    let options = format!("--set mode=stays-stuck --count 1 --shrink-time 0s --known {}", known.path().display());
+    let Some(run) = relay(&options) else { return };
+    run.output.expect_printed(1, &["liveness: stalled requests", "1 known finding set aside"]);
+}
+
+#[test]
 fn a_catch_up_that_repeats_itself_is_a_livelock() {
     let Some(run) = relay("--set mode=livelock") else { return };
     run.output.expect_printed(1, &["liveness: livelocked majority"]);

@@ -437,7 +437,7 @@ fn short_limit(run: &Run<'_>) -> Option<Duration> {
     if run.is_broken() {
         return Some(BROKEN_DEADLINE);
     }
-    run.has_stalled_majority().then(|| Duration::from_millis(run.plan.default_failover_ms()) * FAILOVERS_AFTER_STALL)
+    run.skips_liveness_proofs().then(|| Duration::from_millis(run.plan.default_failover_ms()) * FAILOVERS_AFTER_STALL)
 }
 
 /// Whether final reads may begin: no node has unfinished work.

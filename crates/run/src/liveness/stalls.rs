@@ -152,7 +152,7 @@ impl<'a> StallWatch<'a> {
     /// Whether the cluster would be whole if the nemesis healed it. A node whose disk fails only restarts with the end of that fault.
     fn can_be_healed(&self) -> bool {
         let has_lost_node = self.faults.borrow().failing_disks.iter().any(|node| self.has_exited(*node));
-        !has_lost_node && !self.has_damaged_files.get() && !self.run.is_broken() && !self.run.has_stalled_majority()
+        !has_lost_node && !self.has_damaged_files.get() && !self.run.is_broken() && !self.run.skips_liveness_proofs()
     }
 
     /// Brings the monitor up to date with what only the sandbox knows.

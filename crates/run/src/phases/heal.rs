@@ -71,7 +71,7 @@ impl Run<'_> {
         loop {
             // Such a node may never come back. The next phase deals with it.
             let has_lost_node = !self.cluster.unexpected_exits().is_empty() || !self.cluster.damaged_nodes().is_empty();
-            if has_lost_node || self.has_stalled_majority() {
+            if has_lost_node || self.skips_liveness_proofs() {
                 limits.cluster = limits.cluster.min(limits.node);
             }
             let settled_at = self.watch.settled_at();

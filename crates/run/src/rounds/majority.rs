@@ -20,6 +20,7 @@ impl Player<'_> {
         // A busy machine may be the reason in real time.
         let is_promised =
             plan.system.info().majority_serves && plan.environment().controls_time() && accepts_all_writes;
+        // Each proof takes `ready_s`, and a second one would have the same signature.
         let needs_proof = is_promised && !self.run.has_stalled_majority() && !self.is_over();
         needs_proof && self.has_written && !self.has_lasting_faults && self.has_clean_majority()
     }

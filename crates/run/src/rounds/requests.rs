@@ -226,7 +226,7 @@ impl Player<'_> {
         self.heal().await?;
         let had_steady_load = self.run.workload.dispatcher.set_steady_load(true);
         let mut wait = self.start_wait(Request::Write)?;
-        let is_proven = self.run.has_stalled_majority();
+        let is_proven = self.run.skips_liveness_proofs();
         let limit = if is_proven { self.failovers.assumed * AWAITED_FAILOVERS } else { ready_deadline };
         if !self.serve(&mut wait, limit).await? {
             self.run.is_stalled.set(is_proven);
