@@ -68,6 +68,16 @@ fn a_fault_can_wait_for_a_thread_in_one_function_and_never_takes_another() {
 }
 
 #[test]
+fn a_stop_that_is_interrupted_in_a_function_completes_its_round() {
+    let Some(server) = Server::build(&[]) else { return };
+    let test = server.0.path().join("shutdown.toml");
+    for (function, code) in [("shut_down", 0), ("renamed_function", 2)] {
+        fs::write(&test, include_str!("shutdown.toml").replace("shut_down", function)).unwrap();
+        Run::of(&format!("{} --count 1", test.display())).output.expect_code(code);
+    }
+}
+
+#[test]
 fn a_search_learns_the_functions_of_a_server_as_sites() {
     let Some(server) = Server::build(&[]) else { return };
     let run = server.test("--nemesis pause --for 1s --threads 1");

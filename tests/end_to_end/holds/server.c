@@ -92,14 +92,18 @@ static void spin(void) {
     dprintf(STDERR_FILENO, "%ld laps\n", laps);
 }
 
+VISIBLE void shut_down(int signal) { _exit(0); }
+
 int main(int count, char **words) {
     defect = words[count - 1];
     if (has("changes-root") && chroot(".") != 0) return 1;
     if (has("uses-sigtrap")) signal(SIGTRAP, SIG_IGN);
+    if (has("handles-sigterm")) signal(SIGTERM, shut_down);
     signal(SIGPIPE, SIG_IGN);
     if (has("checks-code")) verify_code();
     if (has("crash")) spin();
     int listener = socket(AF_INET, SOCK_STREAM, 0);
+    setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
     struct sockaddr_in address = {AF_INET, htons(8000)};
     if (bind(listener, (void *)&address, sizeof address) || listen(listener, 64)) return 1;
     for (;;) {

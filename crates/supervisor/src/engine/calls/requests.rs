@@ -202,10 +202,10 @@ impl Supervisor {
         response.send(Ok(exit))
     }
 
-    fn status(&self, id: HostId) -> HostStatus {
+    fn status(&mut self, id: HostId) -> HostStatus {
+        let completed_hold = self.completed_hold(id);
         let processes = self.processes_on(id);
         let host = self.host(id);
-        let completed_hold = self.completed_hold(id);
         HostStatus {
             processes: processes.len(),
             threads: self.threads.values().filter(|thread| processes.contains(&thread.process)).count(),

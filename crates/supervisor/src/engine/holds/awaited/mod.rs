@@ -77,6 +77,8 @@ enum State {
         description: String,
         /// The function of the place, if it is in the code and has a name.
         function: Option<String>,
+        /// A stop kills the node at a completed hold. The round that waits for the hold asks only after that.
+        was_complete: bool,
     },
 }
 
@@ -156,12 +158,12 @@ impl Supervisor {
     }
 
     /// Describes the hold, once it has lasted long enough.
-    pub(in crate::engine) fn completed_hold(&self, host: HostId) -> Option<String> {
-        let State::Holding { thread, until, description, .. } = &self.host(host).holds.awaited.state else {
-            return None;
-        };
-        let is_complete = *until <= self.clock.now() && self.threads.contains_key(thread);
-        is_complete.then(|| description.clone())
+    pub(in crate::engine) fn completed_hold(&mut self, host: HostId) -> Option<String> {
+        let State::Holding { thread, until, .. } = self.awaited_hold(host).state else { return None };
+        let is_complete = until <= self.clock.now() && self.threads.contains_key(&thread);
+        let State::Holding { description, was_complete, .. } = &mut self.awaited_hold(host).state else { return None };
+        *was_complete |= is_complete;
+        was_complete.then(|| description.clone())
     }
 
     pub(super) fn advance_awaited_hold(&mut self, host: HostId, next: Pid) {
@@ -195,7 +197,7 @@ impl Supervisor {
             0 => place.clone(),
             ns => format!("for {} {place}", rashomon_core::duration(ns)),
         };
-        awaited.state = State::Holding { thread: id, until, description, function };
+        awaited.state = State::Holding { thread: id, until, description, function, was_complete: false };
         // The fault needs some time to hit.
         self.hold_until(id, after(until, BREAKPOINT_PAUSE), place, HoldCause::Awaited { again });
     }
