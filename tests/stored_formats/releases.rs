@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rashomon::{BuiltInSystems, Verdict};
-use rashomon_campaign::{CampaignPlan, FailureHistory, Records, Summary};
+use rashomon_campaign::{CampaignPlan, FailureHistory, Records, SavedMaps, Summary};
 use rashomon_history::ReadOptions;
 use rashomon_plan::{ClockStart, RegressionTest, WholePlan};
 use rashomon_store::regression_file::{self, Overrides};
@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use crate::{in_repository, read_json};
 
-const RELEASES: [&str; 5] = ["d17486a", "797c4598", "f2785d46", "9d6cb7f3", "e7249610"];
+const RELEASES: [&str; 6] = ["d17486a", "797c4598", "f2785d46", "9d6cb7f3", "e7249610", "3df44af4"];
 const SIGNATURE: &str = "set: lost elements";
 /// The outcome `idle` is now `unknown`. Without storms, the settings of faults may only have the default `any`, and are then left out.
 const REPLACED_TEXTS: [&str; 2] = ["idle", "any"];
@@ -147,6 +147,15 @@ fn histories_of_findings_open_whole() {
     }
 }
 
+#[test]
+fn maps_open_whole() {
+    for path in RELEASES[5..].iter().flat_map(|release| files(release, "map.json")) {
+        let maps: SavedMaps = opened(&path, format::MAP.read(&fs::read(&path).unwrap()));
+        assert!(texts(&read_json(&path)).len() > 1, "{} has no site", path.display());
+        expect_whole(&path, read_json(&path), &maps);
+    }
+}
+
 fn kept_test(path: &Path) -> RegressionTest {
     opened(path, regression_file::read(path.to_str().unwrap(), &Overrides::default(), &BuiltInSystems))
 }
@@ -155,7 +164,8 @@ fn kept_test(path: &Path) -> RegressionTest {
 fn kept_tests_keep_their_clock_and_their_rate() {
     let old_clock = "2027-01-15T08:00:00Z".parse().unwrap();
     let today = ClockStart::by_default().unwrap();
-    for (release, clock) in [("797c4598", old_clock), ("f2785d46", today), ("9d6cb7f3", today), ("e7249610", today)] {
+    for release in &RELEASES[1..] {
+        let clock = if *release == "797c4598" { old_clock } else { today };
         let test = kept_test(&folder_of(release).join("kept.toml"));
         assert_eq!((test.plan.virtual_time().clock_start, test.is_reliable()), (Some(clock), true), "{release}");
     }

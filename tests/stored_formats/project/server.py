@@ -15,6 +15,8 @@ def respond(connection: socket.socket) -> None:
         elements = sets.setdefault(key, [])
         if method == "POST":
             elements.append(request.read(length).decode())
+            # This gives the map of a search a site.
+            print("added an element", flush=True)
         body = "[" + ",".join(elements) + "]"
         head = f"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {len(body)}\r\n\r\n"
         connection.sendall((head + body).encode())
