@@ -60,9 +60,10 @@ impl Run<'_> {
         self.round_log.borrow().stalled_majority.is_some()
     }
 
-    /// Each proof of a liveness failure takes `ready_s`. One is enough, unless it may be a known finding, which would let the run pass.
+    /// Each proof of a liveness failure takes `ready_s`. One is enough, unless it may be a known finding, which would let the run pass,
+    /// or a regression test looks for another one.
     pub(crate) fn skips_liveness_proofs(&self) -> bool {
-        self.has_stalled_majority() && !self.plan.long_run.keep_going
+        self.has_stalled_majority() && !self.plan.long_run.keep_going && self.plan.origin.kept.is_none()
     }
 
     /// One reader for each node that receives the final reads.

@@ -118,11 +118,12 @@ impl RandomSearch {
         let (seed, plan) = self.next_plan()?;
         Some(match plan {
             Ok(mut plan) => {
-                if self.map.is_some() && !random_plan(&self.options, seed).is_ok_and(|of_seed| of_seed == plan) {
-                    plan.origin.command = self.folder_of(seed).as_deref().map(command_for_saved);
-                }
                 // A run can't tell whether its first violation is known.
                 plan.long_run.keep_going |= plan.saves_time_after_violation() && !self.known.blocks.is_empty();
+                let may_differ = self.map.is_some() || (plan.long_run.keep_going && plan.has_rounds());
+                if may_differ && !random_plan(&self.options, seed).is_ok_and(|of_seed| of_seed == plan) {
+                    plan.origin.command = self.folder_of(seed).as_deref().map(command_for_saved);
+                }
                 Ok((plan, self.request(seed)))
             }
             Err(error) => {

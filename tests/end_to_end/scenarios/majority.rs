@@ -107,7 +107,17 @@ fn a_known_stalled_majority_hides_no_node_that_stays_stuck() {
     std::fs::write(&known, "[[known]]\nsignature = \"liveness: stalled majority\"\nlink = \"T-1\"\n").unwrap();
     let options = format!("--set mode=stays-stuck --count 1 --shrink-time 0s --known {}", known.path().display());
     let Some(run) = relay(&options) else { return };
-    run.output.expect_printed(1, &["liveness: stalled requests", "1 known finding set aside"]);
+    run.output
+        .expect_printed(1, &["liveness: stalled requests", "1 known finding set aside", "found by    rashomon replay"]);
+}
+
+#[test]
+fn a_regression_test_finds_its_failure_behind_a_stalled_majority() {
+    if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
+        return;
+    }
+    let run = Run::of(&format!("{} --count 1", FAILOVER.replace("failover.toml", "stuck.toml")));
+    run.output.expect_printed(1, &["signature   liveness: no recovery", "signature   liveness: stalled majority"]);
 }
 
 #[test]
