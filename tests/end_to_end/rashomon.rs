@@ -175,7 +175,7 @@ impl Run {
 
     /// The text of a file in the folder of the run.
     pub(crate) fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.folder().join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
+        fs::read_to_string(self.folder().join(file)).unwrap_or_else(|error| panic!("{file}: {error}\n{}", self.output))
     }
 
     /// The result of the check with this name in `verdict.json`.
