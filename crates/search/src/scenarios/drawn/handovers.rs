@@ -7,7 +7,7 @@ use crate::scenarios::NodeChoice::{Connected, Follower, Leader, Node};
 use crate::scenarios::Request::Write;
 use crate::scenarios::{Delay, Gate, NodeName};
 
-/// A write has usually reached the disks of the followers by then.
+/// Most writes have reached the disks of the followers by then.
 const WRITE_TIME: Delay = Delay::Ms(20);
 const MAX_WRITES_DURING_ERROR: u64 = 3;
 
