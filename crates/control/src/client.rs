@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 
 use nix::errno::Errno;
 use nix::libc::{self, c_long};
-use rashomon_core::Preemption;
+use rashomon_core::{CallFault, Preemption};
 use rashomon_disk::OutsideWrites;
 use rashomon_disk::model::Loss;
 use rashomon_node_files::{NodeMounts, RunPaths};
@@ -184,6 +184,16 @@ impl Control {
     /// How many packets on these links were ever dropped by a cut or held by a gate, and how many were disturbed.
     pub fn affected_packets(self, links: BTreeSet<Link>) -> io::Result<(u64, u64)> {
         self.request(&Request::AffectedPackets(links))
+    }
+
+    /// Makes exactly these faults active. Each one hits the calls from and to its hosts, and needs the supervisor's option `roles`.
+    pub fn fail_calls(self, faults: BTreeMap<CallFault, BTreeSet<HostId>>) -> io::Result<()> {
+        self.request(&Request::FailCalls(faults))
+    }
+
+    /// How many calls this fault has ever hit.
+    pub fn failed_calls(self, fault: CallFault) -> io::Result<u64> {
+        self.request(&Request::FailedCalls(fault))
     }
 
     /// The links on which a host has ever opened a connection or sent a datagram.

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rashomon_core::{HoldOptions, Preemption, Rng};
+use rashomon_core::{CallFault, HoldOptions, Preemption, Rng};
 use rashomon_disk::model::{Loss, Rules};
 use rashomon_disk::{Disk, Failures};
 use rashomon_node_files::RunPaths;
@@ -73,6 +73,15 @@ pub enum Breakpoint {
     Hold(HoldOptions),
     /// The same at the start of the function with this name.
     Function(String),
+    /// The host is about to send a request to another role. It needs the supervisor's option `roles`.
+    Call {
+        /// Only the calls count whose site [has](rashomon_core::site_has) this text.
+        site: String,
+        /// This many such calls pass before.
+        skipped: u16,
+        /// Whether the host stops later instead: when the callee has replied, and before the host has read that.
+        is_after: bool,
+    },
 }
 
 /// The file operations that count for a breakpoint.
@@ -116,7 +125,7 @@ pub struct HostStatus {
     pub holds: u64,
     /// Whether the last [`Breakpoint`] was reached.
     pub is_at_breakpoint: bool,
-    /// If that is a hold or a file operation: how long and where, as in `for 20 ms in wal.Save (etcd+0x5f1c20)`.
+    /// If that is a hold, a file operation or a call: how long and where, as in `for 20 ms in wal.Save (etcd+0x5f1c20)`.
     pub breakpoint_place: Option<String>,
     /// If it is a file operation: which one.
     pub reached_operation: Option<ReachedOperation>,
@@ -124,6 +133,8 @@ pub struct HostStatus {
     pub disk_writes: u64,
     /// The requests that failures of its disk have delayed or rejected.
     pub affected_requests: u64,
+    /// Whether an active fault has hit one of its calls.
+    pub has_failed_call: bool,
 }
 
 /// The messages that have arrived on some links.
@@ -173,6 +184,8 @@ pub struct Traffic {
     pub unreached_peers: BTreeSet<IpAddr>,
     /// What became of the requests.
     pub responses: Responses,
+    /// The system calls that they made before their first socket.
+    pub calls_of_start: u32,
 }
 
 /// A request fails if its connection breaks, if the client stops waiting, or with the HTTP status 408, 429 or 5xx.
@@ -252,4 +265,6 @@ pub enum Request {
     OutsideWrites(HostId),
     MountLayer(RunPaths),
     SeparateFiles(HostId),
+    FailCalls(BTreeMap<CallFault, BTreeSet<HostId>>),
+    FailedCalls(CallFault),
 }

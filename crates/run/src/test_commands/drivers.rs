@@ -14,6 +14,11 @@ use super::Tests;
 
 /// In virtual time, a program may take no time at all.
 const MIN_PAUSE_MS: u64 = 10;
+/// The start of pytest takes seconds of processor time, but hardly any virtual time. So the drivers rest for as long as
+/// their starts would take on a real machine, which is about this much for each system call.
+const START_TIME_PER_CALL: Duration = Duration::from_micros(200);
+/// A driver that works on files may never create a socket, so that all its calls look like its start.
+const MAX_START_TIME: Duration = Duration::from_secs(1);
 /// The rest of a response may be delayed by this many holds in a row. A node saves up several, and new code gets further ones.
 const HOLDS_PER_RESPONSE: u32 = 12;
 
@@ -49,20 +54,22 @@ impl Tests<'_> {
     ) -> Result<()> {
         let plan = self.run.plan;
         let mut rng = Rng::stream(plan.seed, &format!("drivers of client {client}"));
-        let mean_pause_ms = plan.request_interval().as_millis() as u64 * u64::from(plan.load.clients);
+        let mut interval = plan.request_interval();
         while !drivers.is_empty() && !*ended.borrow() {
             let test = rng.pick(&drivers);
             let shared = if test.phase == TestPhase::Parallel { Some(self.turn.read().await) } else { None };
             let exclusive = if test.phase == TestPhase::Serial { Some(self.turn.write().await) } else { None };
             let is_down = test.node.and_then(|node| self.run.cluster.node(node)).is_some_and(|node| !node.is_running());
             if !is_down && !*ended.borrow() {
-                self.run_driver(client, test, schedule_start).await?;
+                let start_time = self.run_driver(client, test, schedule_start).await?;
+                interval = plan.request_interval().max(start_time);
                 if test.phase == TestPhase::Singleton {
                     break;
                 }
             }
             drop(shared);
             drop(exclusive);
+            let mean_pause_ms = interval.as_millis() as u64 * u64::from(plan.load.clients);
             let pause = Duration::from_millis(MIN_PAUSE_MS + rng.between(0, 2 * mean_pause_ms));
             // The loop checks why the wait has ended.
             let _ = tokio::time::timeout(pause, ended.wait_for(|ended| *ended)).await;
@@ -71,10 +78,12 @@ impl Tests<'_> {
         Ok(())
     }
 
-    async fn run_driver(&self, client: usize, test: &TestCommand, schedule_start: Instant) -> Result<()> {
+    /// Returns how long its start would take in real time, if the run is in virtual time.
+    async fn run_driver(&self, client: usize, test: &TestCommand, schedule_start: Instant) -> Result<Duration> {
         let started_at = self.run.workload.recorder().now();
         let start_offset = self.schedule_time(schedule_start);
         let mut execution = self.execute(client, test, self.next_node(test)).await?;
+        let start_time = MAX_START_TIME.min(START_TIME_PER_CALL * execution.calls_of_start);
         if execution.was_killed() && self.fault_explains_kill(start_offset, self.schedule_time(schedule_start)) {
             self.results.borrow_mut().drivers_killed_by_faults += 1;
         }
@@ -82,7 +91,7 @@ impl Tests<'_> {
             self.note_success(test, started_at);
         }
         if !execution.has_failed() || self.run.is_broken() {
-            return Ok(());
+            return Ok(start_time);
         }
         let had_recovered = self.had_recovered(test, started_at);
         // It may have left data behind that makes any driver fail.
@@ -100,7 +109,7 @@ impl Tests<'_> {
             }
             PastFaults::Other => self.results.borrow_mut().add_failure_during_faults(test, &execution),
         }
-        Ok(())
+        Ok(start_time)
     }
 
     /// The schedule is paused during quiet periods.

@@ -52,6 +52,8 @@ pub(super) struct Execution {
     pub(super) nodes: BTreeSet<NodeId>,
     /// Only known in virtual time.
     pub(super) responses: Option<Responses>,
+    /// The system calls before its first socket; 0 in real time.
+    pub(super) calls_of_start: u32,
     /// Whether it has reached an assertion of an SDK.
     pub(super) has_asserted: bool,
     /// False for a command that is not meant to test anything.
@@ -116,6 +118,7 @@ impl Execution {
             peers: BTreeSet::new(),
             nodes: BTreeSet::new(),
             responses: None,
+            calls_of_start: 0,
             has_asserted: false,
             ended_at: None,
             needs_evidence: true,
@@ -133,6 +136,7 @@ impl Execution {
                 self.peers.retain(|peer| !traffic.unreached_peers.contains(&peer.ip));
             }
             self.responses = Some(traffic.responses);
+            self.calls_of_start = traffic.calls_of_start;
         }
         Ok(())
     }

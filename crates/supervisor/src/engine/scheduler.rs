@@ -123,8 +123,11 @@ impl Supervisor {
             self.end_turn(id, CALLS_PER_TURN);
             return Some(after(now, pause));
         }
-        let host = thread.host;
+        let (host, process) = (thread.host, thread.process);
         if !self.is_under_test(host) {
+            if process != self.first {
+                self.network.traffic.note_system_call(self.processes.get(&process)?.ancestor);
+            }
             return None;
         }
         let switch_per_mille = self.random.switch_per_mille;

@@ -19,6 +19,7 @@ pub(in crate::engine) struct TrafficLog {
     /// The sockets that each child and its descendants have created.
     sockets: BTreeMap<Pid, Vec<SocketId>>,
     connections: BTreeMap<SocketId, Connection>,
+    calls_of_start: BTreeMap<Pid, u32>,
 }
 
 /// The client's side of a connection.
@@ -40,8 +41,16 @@ struct Connection {
 impl TrafficLog {
     /// Process ids are reused, so a new child must not inherit the sockets of an old one.
     pub(in crate::engine) fn forget(&mut self, child: Pid) {
+        self.calls_of_start.remove(&child);
         for socket in self.sockets.remove(&child).unwrap_or_default() {
             self.connections.remove(&socket);
+        }
+    }
+
+    pub(in crate::engine) fn note_system_call(&mut self, child: Pid) {
+        if !self.sockets.contains_key(&child) {
+            let calls = self.calls_of_start.entry(child).or_default();
+            *calls = calls.saturating_add(1);
         }
     }
 
@@ -119,7 +128,8 @@ impl TrafficLog {
         let peers: BTreeSet<_> = used.iter().filter_map(|connection| connection.peer).collect();
         used.retain(|connection| connection.has_reached_peer);
         let reached: BTreeSet<_> = used.iter().filter_map(|connection| connection.peer).collect();
-        Traffic { unreached_peers: &peers - &reached, peers, responses }
+        let calls_of_start = self.calls_of_start.get(&child).copied().unwrap_or_default();
+        Traffic { unreached_peers: &peers - &reached, peers, responses, calls_of_start }
     }
 }
 
