@@ -24,6 +24,7 @@ pub(crate) enum Impact {
     ChangesVersion,
     PausesClients,
     RunsCommands,
+    FailsCalls,
 }
 
 impl FaultKind {
@@ -41,6 +42,12 @@ impl FaultKind {
     #[must_use]
     pub fn disturbs_packets(self) -> bool {
         self.has(Impact::DisturbsPackets)
+    }
+
+    /// Whether it fails single calls between roles.
+    #[must_use]
+    pub fn fails_calls(self) -> bool {
+        self.has(Impact::FailsCalls)
     }
 
     /// Whether it acts on links. It needs both of their ends, and iptables in real time.
@@ -103,7 +110,7 @@ impl FaultKind {
         self.has(Impact::ChangesMembers)
     }
 
-    /// Whether it moves one node after the other to the version of `--upgrade-to`.
+    /// Whether it moves one node after the other to the next release, or back.
     #[must_use]
     pub fn changes_version(self) -> bool {
         self.has(Impact::ChangesVersion)
@@ -175,8 +182,9 @@ impl FaultKind {
     /// Whether it only makes processes wait, and leaves their memory, files and clocks alone.
     #[must_use]
     pub fn keeps_state(self) -> bool {
-        use Impact::{CutsLinks, DisturbsPackets, HoldsThreads, Pauses};
-        self.info().impacts.iter().all(|impact| matches!(impact, CutsLinks | DisturbsPackets | Pauses | HoldsThreads))
+        use Impact::{CutsLinks, DisturbsPackets, FailsCalls, HoldsThreads, Pauses};
+        let mut impacts = self.info().impacts.iter();
+        impacts.all(|impact| matches!(impact, CutsLinks | DisturbsPackets | FailsCalls | Pauses | HoldsThreads))
     }
 }
 

@@ -236,8 +236,13 @@ impl Round {
 
     /// Waits for an event at any connected node, and gives that node a name. Without the event, the steps with this name are skipped.
     pub fn await_anywhere(&mut self, name: &str, event: Event, timeout: Delay) -> NodeName {
-        self.steps.push(RoundStep::AwaitEvent { event, node: None, timeout, writes: None, optional: true });
+        self.await_at_any_node(event, timeout);
         self.pick(name, NodeChoice::Source)
+    }
+
+    /// The same without a name.
+    pub fn await_at_any_node(&mut self, event: Event, timeout: Delay) {
+        self.steps.push(RoundStep::AwaitEvent { event, node: None, timeout, writes: None, optional: true });
     }
 
     /// Lets the last wait for an event send up to this many writes, to the node that served the last awaited request. They end with

@@ -9,6 +9,7 @@ use crate::{CountedOperations, Event};
 
 const LOG_PREFIX: &str = "log:";
 pub(crate) const CODE_PREFIX: &str = "code:";
+pub(crate) const CALL_PREFIX: &str = "call:";
 
 /// A point in the work of a server. Its name is the same on all nodes, and in all runs.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -20,10 +21,12 @@ pub enum Site {
     Log(String),
     /// In the function with this name. Only one thread waits there, so the others can act on its unfinished work.
     Code(String),
+    /// Around a [call](rashomon_core::call_site) to another role: `worker>payments POST /charges`. The call itself can fail, too.
+    Call(String),
 }
 
 impl Site {
-    /// The event that stops a node at this site. `number` only counts file operations: the other waits end at the next visit.
+    /// The event that stops a node at this site. `number` only counts file operations and calls: the other waits end at the next visit.
     #[must_use]
     pub fn event(&self, number: NonZeroU16, is_held: bool) -> Event {
         match self {
@@ -32,6 +35,7 @@ impl Site {
             }
             Self::Log(text) => Event::Log(text.clone()),
             Self::Code(function) => Event::Code(function.clone()),
+            Self::Call(site) => Event::Call { site: site.clone(), number, is_after: false },
         }
     }
 
@@ -42,6 +46,7 @@ impl Site {
             Event::FileOperation { counted: CountedOperations::Kind(name), .. } => Some(Self::File(name.clone())),
             Event::Log(text) => Some(Self::Log(text.clone())),
             Event::Code(function) => Some(Self::Code(function.clone())),
+            Event::Call { site, .. } => Some(Self::Call(site.clone())),
             _ => None,
         }
     }
@@ -53,16 +58,18 @@ impl fmt::Display for Site {
             Self::File(name) => f.write_str(name),
             Self::Log(text) => write!(f, "{LOG_PREFIX}{text}"),
             Self::Code(function) => write!(f, "{CODE_PREFIX}{function}"),
+            Self::Call(site) => write!(f, "{CALL_PREFIX}{site}"),
         }
     }
 }
 
 impl From<String> for Site {
     fn from(name: String) -> Self {
-        match (name.strip_prefix(LOG_PREFIX), name.strip_prefix(CODE_PREFIX)) {
-            (Some(text), _) => Self::Log(text.into()),
-            (_, Some(function)) => Self::Code(function.into()),
-            (None, None) => Self::File(name),
+        match [LOG_PREFIX, CODE_PREFIX, CALL_PREFIX].map(|prefix| name.strip_prefix(prefix)) {
+            [Some(text), ..] => Self::Log(text.into()),
+            [_, Some(function), _] => Self::Code(function.into()),
+            [.., Some(site)] => Self::Call(site.into()),
+            [None, None, None] => Self::File(name),
         }
     }
 }

@@ -145,12 +145,13 @@ impl NodeSelector {
         })
     }
 
-    /// A generator that targets n1, then n2, and so on.
-    pub(crate) fn in_turn(count: u16, build: fn(Self) -> Fault) -> Box<dyn FaultGenerator> {
-        let mut last = 0;
+    /// A generator that targets one node after the other, in a random order.
+    pub(crate) fn in_turn(count: u16, rng: &mut Rng, build: fn(Self) -> Fault) -> Box<dyn FaultGenerator> {
+        let mut order = Vec::from_iter(NodeId::all(count));
+        rng.shuffle(&mut order);
         Box::new(move |_: bool, _: &mut Rng| {
-            last = last % count + 1;
-            build(NodeId(last).into())
+            order.rotate_left(1);
+            build(order[0].into())
         })
     }
 

@@ -2,12 +2,14 @@
 
 use std::fmt;
 use std::num::NonZeroU16;
+use std::ops::RangeInclusive;
 use std::str::FromStr;
 
 use rashomon_core::{HoldOptions, HoldSites, Rng};
 use serde::{Deserialize, Serialize};
 
-use crate::site::CODE_PREFIX;
+use crate::faults::call::CallSelector;
+use crate::site::{CALL_PREFIX, CODE_PREFIX};
 
 /// Before a crash in the middle of some code, other threads should have time to save what they see.
 const HOLD_DURATIONS_US: [u32; 4] = [30_000, 250_000, 250_000, 500_000];
@@ -63,6 +65,17 @@ pub enum Event {
     Log(String),
     /// One thread of the node is held at the start of the function with this name, and has been for some time.
     Code(String),
+    /// The node is about to call another role: `call:POST /charges`, or `call:2@api>db` for its second call.
+    Call {
+        /// Only the calls count whose site [has](rashomon_core::site_has) this text.
+        site: String,
+        /// 1 is the next one.
+        number: NonZeroU16,
+        /// For `after-call:`: the callee has replied, and the node has not read that yet.
+        is_after: bool,
+    },
+    /// An active fault `call` has hit a call of the node.
+    FailedCall,
     /// The node becomes the leader after another one.
     LeaderChange,
     /// The node has finished its last start, and a request has succeeded since then. That may already be true when the wait begins.
@@ -117,7 +130,7 @@ pub enum CountedOperations {
 /// The text is not an [`Event`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, file-operation:N, held-file-operation:N, file-site:N, after-sync, after-burst, after-response, code:FUNCTION, or a variant of the fault hold, such as hold:file"
+    "{0:?} is not an event: use log:TEXT, leader-change, serving, sync, large-sync, metadata-sync, file-operation:N, held-file-operation:N, file-site:N, after-sync, after-burst, after-response, code:FUNCTION, call:SITE, after-call:SITE, failed-call, or a variant of the fault hold, such as hold:file"
 )]
 pub struct UnknownEvent(String);
 
@@ -147,13 +160,15 @@ impl Event {
                 | Self::AfterResponse
                 | Self::Hold { .. }
                 | Self::Code(_)
+                | Self::Call { .. }
+                | Self::FailedCall
         )
     }
 
     /// Whether it stops a node at a [site](crate::Site), by its name or by counting.
     #[must_use]
     pub fn is_at_site(&self) -> bool {
-        matches!(self, Self::FileOperation { .. } | Self::Log(_) | Self::Code(_))
+        matches!(self, Self::FileOperation { .. } | Self::Log(_) | Self::Code(_) | Self::Call { .. })
     }
 
     /// Whether one thread waits there while the others go on. That is a fault in itself.
@@ -222,6 +237,13 @@ impl Event {
         (!function.is_empty()).then(|| Self::Code(function.into()))
     }
 
+    fn parse_call(text: &str) -> Option<Self> {
+        let after = text.strip_prefix("after-");
+        let CallSelector { site, numbers } = CallSelector::parse(after.unwrap_or(text).strip_prefix(CALL_PREFIX)?)?;
+        let (number, last) = numbers.map_or((NonZeroU16::MIN, NonZeroU16::MIN), RangeInclusive::into_inner);
+        (number == last).then(|| Self::Call { site, number, is_after: after.is_some() })
+    }
+
     fn parse_hold(text: &str) -> Option<Self> {
         let (text, place) = split_number(text.strip_prefix("hold:")?, '+')?;
         let (text, function) = split_number(text, '@')?;
@@ -229,11 +251,14 @@ impl Event {
         Some(Self::Hold { sites: HoldSites::named(text)?, seed, place, function })
     }
 
-    /// Completes "when n2 ...". For a hold or a file operation, its [place](crate::EventSource::place) must follow.
+    /// Completes "when n2 ...". For a hold, a file operation or a call, its [place](crate::EventSource::place) must follow.
     #[must_use]
     pub fn describe(&self) -> String {
         match self {
             Self::Log(text) => format!("logged {text:?}"),
+            Self::Call { is_after: false, .. } => "was just before the call".into(),
+            Self::Call { is_after: true, .. } => "was just after the call".into(),
+            Self::FailedCall => "made a call that failed".into(),
             Self::LeaderChange => "became the leader".into(),
             Self::Serving => "was serving".into(),
             Self::Sync => "waited for a sync".into(),
@@ -262,6 +287,7 @@ impl FromStr for Event {
     fn from_str(text: &str) -> Result<Self, UnknownEvent> {
         match (text, text.strip_prefix("log:")) {
             ("leader-change", _) => Ok(Self::LeaderChange),
+            ("failed-call", _) => Ok(Self::FailedCall),
             ("serving", _) => Ok(Self::Serving),
             ("sync", _) => Ok(Self::Sync),
             ("large-sync", _) => Ok(Self::LargeSync),
@@ -272,7 +298,7 @@ impl FromStr for Event {
             (_, Some(logged)) if !logged.is_empty() => Ok(Self::Log(logged.into())),
             _ => {
                 let event = Self::parse_code(text).or_else(|| Self::parse_hold(text));
-                let event = event.or_else(|| Self::parse_file_operation(text));
+                let event = event.or_else(|| Self::parse_file_operation(text)).or_else(|| Self::parse_call(text));
                 event.ok_or_else(|| UnknownEvent(text.into()))
             }
         }
@@ -284,6 +310,10 @@ impl fmt::Display for Event {
         match self {
             Self::Log(text) => write!(f, "log:{text}"),
             Self::Code(function) => write!(f, "{CODE_PREFIX}{function}"),
+            Self::Call { site, number, is_after } => {
+                write!(f, "{}{CALL_PREFIX}{number}@{site}", if *is_after { "after-" } else { "" })
+            }
+            Self::FailedCall => f.write_str("failed-call"),
             Self::LeaderChange => f.write_str("leader-change"),
             Self::Serving => f.write_str("serving"),
             Self::Sync => f.write_str("sync"),

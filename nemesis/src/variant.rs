@@ -8,6 +8,7 @@ use std::str::FromStr;
 use rashomon_core::{Deck, Rng};
 use serde::{Deserialize, Serialize};
 
+use crate::faults::call::CallSelector;
 use crate::{
     Fault, FaultGenerator, FaultKind, NodeGroup, NodeSelector, ScheduleOptions, SelectionError, UnknownFaultKind,
 };
@@ -50,6 +51,8 @@ pub enum Parameter {
     Pattern,
     /// A number with a unit.
     Amount(&'static Amount),
+    /// A [`CallSelector`].
+    Calls,
 }
 
 /// The numbers that a variant accepts.
@@ -134,6 +137,20 @@ impl Variant {
         self.value.is_none() && self.kind == other.kind && self.name == other.name
     }
 
+    /// The calls that a variant of the fault `call` names.
+    #[must_use]
+    pub fn calls(&self) -> Option<CallSelector> {
+        CallSelector::parse(self.text().filter(|_| self.kind.fails_calls())?)
+    }
+
+    /// If it names the numbers of its calls, it keeps only this many. That must be at least 1.
+    pub fn limit_calls(&mut self, max: u16) {
+        let Some(CallSelector { site, numbers: Some(numbers) }) = self.calls() else { return };
+        let (first, last) = numbers.into_inner();
+        let numbers = Some(first..=last.min(first.saturating_add(max - 1)));
+        self.value = Some(CallSelector { site, numbers }.to_string());
+    }
+
     /// The text after `=`.
     pub(crate) fn text(&self) -> Option<&str> {
         self.value.as_deref()
@@ -171,6 +188,9 @@ impl FromStr for Variant {
             (None, _) => format!("{kind} has no such variant; use {known}"),
             (Some(Parameter::None), Some(_)) => "it takes no value".into(),
             (Some(Parameter::Pattern), Some("")) => "the pattern is empty; write one such as *.log".into(),
+            (Some(Parameter::Calls), Some(text)) if text.is_empty() || CallSelector::parse(text).is_none() => {
+                "write a site such as `POST /charges`, or with the numbers of its calls `1-3@POST /charges`".into()
+            }
             (Some(Parameter::Amount(amount)), Some(_)) if variant.amount().is_none() => {
                 format!("use {}", amount.expected)
             }
@@ -207,6 +227,7 @@ impl fmt::Display for VariantInfo {
         match self.parameter {
             Parameter::None => f.write_str(self.name),
             Parameter::Pattern => write!(f, "{}[=PATTERN]", self.name),
+            Parameter::Calls => write!(f, "{}[=SITE]", self.name),
             Parameter::Amount(amount) => write!(f, "{}[={}]", self.name, amount.name),
         }
     }

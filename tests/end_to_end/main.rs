@@ -8,6 +8,7 @@ mod budgets;
 mod bug_benchmark;
 mod bugs;
 mod built_in_systems;
+mod calls;
 mod campaign_page;
 mod campaign_results;
 mod campaigns;

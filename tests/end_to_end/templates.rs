@@ -48,6 +48,12 @@ fn the_queue_only_loses_jobs_with_its_planted_bug() {
 }
 
 #[test]
+fn the_web_service_only_charges_twice_with_its_planted_bug() {
+    let lost_reply = "name = 'call:lost-reply=1@POST /charges'\ntarget = 'all'\nat = '1s'\nduration = '2s'";
+    expect_planted_bug("web-service", "app.py", "--time-limit 3s", lost_reply, "charged 2 times");
+}
+
+#[test]
 fn a_dead_worker_is_reported_without_waiting_for_its_jobs() {
     if !cfg!(target_arch = "x86_64") || !has(&["python3"]) {
         return;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::{env, fs};
 
 use rashomon_campaign::{CampaignPlan, Combination, FailureHistory, SavedMaps, Summary};
-use rashomon_core::Preemption;
+use rashomon_core::{CallFault, Preemption};
 use rashomon_events::Events;
 use rashomon_nemesis::{FaultKind, NodeSelector};
 use rashomon_rules::{Finding, RunRecord};
@@ -19,7 +19,7 @@ use crate::in_repository;
 use crate::probe::{Expectation, Shape, Step, probe};
 
 /// A new fault needs no new version, because older releases refuse it by name. Add it here with the next version, to pin its keys.
-const PINNED_FAULTS: [&str; 14] = [
+const PINNED_FAULTS: [&str; 15] = [
     "partition",
     "kill",
     "pause",
@@ -34,6 +34,7 @@ const PINNED_FAULTS: [&str; 14] = [
     "upgrade",
     "custom",
     "hold",
+    "call",
 ];
 
 /// Writes one line for each value that a document can have.
@@ -136,9 +137,11 @@ impl Schema {
 
     /// A valid value for a key or an item that comes before the one of interest.
     fn example(&self, step: Step) -> Value {
-        match self.shape_of(step) {
+        match self.shape_of(step.clone()) {
             Some(Shape::Enum(variants)) => variants[0].into(),
             Some(Shape::Plain("str" | "string")) => "a".into(),
+            // The faults of a site are the only untagged keys.
+            Some(Shape::Any) if matches!(step, Step::Inside) => PINNED_FAULTS[0].into(),
             _ => 1.into(),
         }
     }
@@ -191,7 +194,13 @@ fn expect_snapshot(name: &str, version: u32, parts: &[String]) {
 }
 
 fn plan_schema() -> String {
-    [schema::<SavedPlan>("plan"), schema::<NodeSelector>("nodes"), schema::<Preemption>("hold")].join("\n")
+    [
+        schema::<SavedPlan>("plan"),
+        schema::<NodeSelector>("nodes"),
+        schema::<Preemption>("hold"),
+        schema::<CallFault>("call"),
+    ]
+    .join("\n")
 }
 
 #[test]

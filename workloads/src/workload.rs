@@ -45,6 +45,11 @@ pub trait Workload: Sync {
         false
     }
 
+    /// The names of the operations that clients may send several times. The system promises that each takes effect only once.
+    fn retried_operations(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Whether its generator may still return a call that an earlier version has returned.
     fn has_call(&self, _call: &Call) -> bool {
         true

@@ -15,6 +15,7 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod call;
 mod environment;
 mod format;
 mod hold;
@@ -26,6 +27,7 @@ mod rejected_call;
 mod rng;
 mod time;
 
+pub use call::{CallFailure, CallFault, CallRole, ServiceError, call_site, site_has, split_call_site};
 pub use environment::{Environment, UnknownEnvironment};
 pub use format::{count, counted, duration};
 pub use hold::{HoldOptions, HoldSites};

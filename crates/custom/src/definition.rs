@@ -45,6 +45,9 @@ pub enum Keys {
 pub struct OperationDefinition {
     /// Whether it never changes anything. Such operations are also the final reads.
     pub reads: bool,
+    /// Whether clients send it again after an unknown outcome, also to another node or concurrently. It must take effect only once.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub retry: bool,
     /// How often it is chosen, relative to the others [default: 1].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub weight: Option<u16>,

@@ -68,6 +68,15 @@ impl Workload for CustomWorkload {
         self.definition.generator.is_empty() && !operations.any(OperationDefinition::depends_on_others)
     }
 
+    fn retried_operations(&self) -> Vec<String> {
+        self.definition
+            .operations
+            .iter()
+            .filter(|(_, operation)| operation.retry)
+            .map(|(name, _)| name.clone())
+            .collect()
+    }
+
     fn has_call(&self, call: &Call) -> bool {
         let Some(operation) = self.definition.operations.get(call.f()) else { return false };
         let fields = call.json_fields();

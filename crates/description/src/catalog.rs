@@ -20,6 +20,8 @@ use crate::{DescribedSystem, Description, DescriptionError, NativeProtocol};
 pub struct Catalog {
     protocols: &'static [NativeProtocol],
     built_in: Vec<Description>,
+    /// Those that can only be the `system` of a role.
+    services: Vec<Description>,
     /// The folders of built-in systems, by the name of the system.
     folders: BTreeMap<String, &'static BuiltInFolder>,
     guarded_store: Option<GuardedStore>,
@@ -47,6 +49,10 @@ impl Catalog {
                 folder.files.iter().filter(|(name, _)| Path::new(name).extension().is_some_and(|end| end == "toml"))
             {
                 let description = parse_built_in(text);
+                if description.is_service() {
+                    self.services.push(description);
+                    continue;
+                }
                 self.folders.insert(description.name.clone(), folder);
                 self.built_in.push(description);
             }
@@ -138,6 +144,10 @@ impl Catalog {
         }
     }
 
+    fn possible_parts(&self) -> Vec<&Description> {
+        self.built_in.iter().chain(&self.services).collect()
+    }
+
     fn find_description(&self, name: &str) -> Result<Description, DescriptionError> {
         if let Some(found) = self.built_in.iter().find(|description| description.name == name) {
             return Ok(found.clone());
@@ -155,7 +165,8 @@ impl Catalog {
             description.add_compose_file(folder, name)?;
             description.folder = Some(folder.into());
             let malformed = |problem| DescriptionError::Malformed { path: name.into(), problem };
-            description.add_parts(&self.built_in).map_err(malformed)?;
+            description.add_requirements(folder).map_err(malformed)?;
+            description.add_parts(&self.possible_parts()).map_err(malformed)?;
             description.check(self.protocols).and_then(|()| description.check_commands(folder)).map_err(malformed)?;
             return Ok(description);
         }
@@ -170,7 +181,7 @@ impl Catalog {
     pub fn parse(&self, text: &str, path: &str) -> Result<Description, DescriptionError> {
         let mut description = Description::parse_unchecked(&normalized(text), path)?;
         description
-            .add_parts(&self.built_in)
+            .add_parts(&self.possible_parts())
             .and_then(|()| description.check(self.protocols))
             .map_err(|problem| DescriptionError::Malformed { path: path.into(), problem })?;
         Ok(description)

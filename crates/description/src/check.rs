@@ -26,13 +26,26 @@ impl Description {
         if let Protocol::Native(name) = &self.protocol {
             NativeProtocol::find(protocols, name)?;
         }
-        let is_name = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.';
         if !self.name.starts_with(|c: char| c.is_ascii_lowercase()) || !self.name.chars().all(is_name) {
             return Err(format!("name is {:?}: use lower-case letters, digits, dashes and dots", self.name));
         }
         self.check_test_commands()?;
         self.check_workloads()?;
         self.check_roles()?;
+        self.check_servers(protocols)?;
+        self.check_next_release(protocols).map_err(|problem| format!("in [upgrade]: {problem}"))
+    }
+
+    fn check_next_release(&self, protocols: &[NativeProtocol]) -> Result<(), String> {
+        self.check_upgrade()?;
+        self.upgrade.as_ref().map_or(Ok(()), |release| self.in_release(release).check_servers(protocols))
+    }
+
+    /// The checks that also apply without workloads.
+    pub(crate) fn check_servers(&self, protocols: &[NativeProtocol]) -> Result<(), String> {
+        if !self.migrate.is_empty() && self.composed.is_some() {
+            return Err("migrate does not work with `compose`: use a service that runs once".into());
+        }
         self.check_parts(protocols)?;
         self.check_faults()?;
         self.check_containers()?;
@@ -159,6 +172,7 @@ impl Description {
                 .and(template.containers())
                 .and(template.init())
                 .and(template.setup())
+                .and(self.migrations().try_for_each(|command| template.migration(command).map(drop)))
                 .and(template.version());
             let filled = filled
                 .and(self.custom_faults.iter().try_for_each(|fault| template.is_target_of(fault).map(drop)))
@@ -220,7 +234,14 @@ impl Description {
             .chain(&self.setup)
             .chain(fault_steps.iter().map(|(_, step)| step))
             .map(|step| &step.command);
-        processes.chain(steps).chain(self.version_command()).chain([&self.client_build]).cloned().collect()
+        let others = self.migrations().chain(self.version_command()).chain([&self.client_build]);
+        processes.chain(steps).chain(others).cloned().collect()
+    }
+
+    /// Those of the first and of the next release.
+    pub(crate) fn migrations(&self) -> impl Iterator<Item = &Vec<String>> {
+        let of_release = self.upgrade.iter().map(|release| &release.migrate);
+        [&self.migrate].into_iter().chain(of_release).filter(|command| !command.is_empty())
     }
 
     /// The commands that run in the folder of the TOML file.
@@ -257,6 +278,10 @@ impl Description {
         }
         Ok(())
     }
+}
+
+fn is_name(c: char) -> bool {
+    c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.'
 }
 
 /// Checks a URL that may be followed by `#` and a JSON pointer. `scheme` is that of the clients.

@@ -16,6 +16,7 @@ mod describe;
 mod difference;
 mod event;
 mod file_pattern;
+pub mod http;
 mod list;
 mod roles;
 

@@ -31,7 +31,7 @@ pub struct Install {
     /// Jars as `GROUP:ARTIFACT:VERSION`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub maven: Vec<String>,
-    /// Python libraries of clients and servers, such as `pymongo==4.20.3`.
+    /// Python libraries of clients and servers, such as `pymongo==4.20.3` or `moto[s3]`. `./requirements.txt` stands for those in that file.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub python: Vec<String>,
     /// The programs that must exist, and that `--binary` can replace.
@@ -94,7 +94,9 @@ impl Source {
         let (is_valid, example) = match self {
             Self::Conda => (is_word(package, "=*"), "postgresql=18.6"),
             Self::Debian => (is_word(package, "=:~"), "memcached"),
-            Self::Pypi | Self::Python => (is_word(package, "=~"), "pymongo==4.20.3"),
+            Self::Pypi => (is_word(package, "=~"), "pymongo==4.20.3"),
+            // It may have extras, a range of versions, and markers.
+            Self::Python => (is_word(package, "=~[],<>!*;'\"() "), "pymongo==4.20.3"),
             Self::Go => (go_parts(package).is_some(), "github.com/nats-io/nats-server/v2@v2.12.1"),
             Self::Maven => (maven_parts(package).is_some(), "org.apache.zookeeper:zookeeper:3.9.6"),
         };
@@ -211,7 +213,9 @@ impl Install {
         let filled = self.filled()?;
         let only_versions =
             Self { versions: self.versions.clone(), selected: self.selected.clone(), ..Self::default() };
-        if filled.sources().is_empty() && !(has_images && *self == only_versions) {
+        // `--binary` or the machine has them.
+        let only_programs = Self { binaries: self.binaries.clone(), ..Self::default() };
+        if filled.sources().is_empty() && !(has_images && *self == only_versions) && *self != only_programs {
             return Err("install names no package: add conda, debian, go, maven, pypi or python".into());
         }
         let first = filled.version.as_ref().map(|version| version.command.first());

@@ -1,9 +1,9 @@
-//! What only virtual time can do to the links between nodes: hold, release, drop and count their messages.
+//! What only virtual time can do to the links between nodes: hold, release, drop and count their messages, and fail their calls.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rashomon_control::{Control, Link, MessageCounts};
-use rashomon_core::NodeId;
+use rashomon_control::{Control, HostId, Link, MessageCounts};
+use rashomon_core::{CallFault, NodeId};
 
 use crate::virtual_time::{cut_links, failed};
 use crate::{Links, Sandbox, SandboxError};
@@ -37,6 +37,18 @@ impl VirtualLinks {
     /// The number of messages that have ever arrived on these links.
     pub fn delivered_messages(self, links: &Links) -> Result<MessageCounts, SandboxError> {
         self.0.delivered_messages(addresses(links)).map_err(failed)
+    }
+
+    /// Makes exactly these faults active. Each one hits the calls from and to its nodes.
+    pub fn fail_calls(self, faults: &BTreeMap<CallFault, BTreeSet<NodeId>>) -> Result<(), SandboxError> {
+        // The hosts of the nodes were created first, so they have the same numbers.
+        let hosts = |nodes: &BTreeSet<NodeId>| nodes.iter().map(|node| HostId(node.0)).collect();
+        self.0.fail_calls(faults.iter().map(|(fault, nodes)| (fault.clone(), hosts(nodes))).collect()).map_err(failed)
+    }
+
+    /// How many calls this fault has ever hit.
+    pub fn failed_calls(self, fault: &CallFault) -> Result<u64, SandboxError> {
+        self.0.failed_calls(fault.clone()).map_err(failed)
     }
 
     /// Gives all links the longest latencies that a run without faults can have.

@@ -101,7 +101,7 @@ impl Node {
         control.set_breakpoint(id, breakpoint).map_err(failed)
     }
 
-    /// If the node has reached a hold or a file operation: how long and where its thread was stopped.
+    /// If the node has reached a hold, a file operation or a call: how long and where its thread was stopped.
     pub fn breakpoint_place(&self) -> Option<String> {
         self.namespace().host?.status().breakpoint_place
     }
@@ -109,6 +109,11 @@ impl Node {
     /// The file operation at which the node has stopped, if that was its last breakpoint.
     pub fn reached_operation(&self) -> Option<ReachedOperation> {
         self.namespace().host?.status().reached_operation
+    }
+
+    /// Whether an active fault has hit one of its calls.
+    pub fn has_failed_call(&self) -> bool {
+        self.namespace().host.is_some_and(|host| host.status().has_failed_call)
     }
 
     /// Whether the node has reached the last breakpoint.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rashomon_binary::{CodeCache, Coverage};
 use rashomon_control::{Budget, HostId};
-use rashomon_core::{KernelBehavior, KernelBehaviors, Rng, Time};
+use rashomon_core::{CallRole, KernelBehavior, KernelBehaviors, Rng, Time};
 use serde::{Deserialize, Serialize};
 
 use crate::CodeSite;
@@ -45,6 +45,8 @@ pub struct Options {
     pub records_files: bool,
     /// The hosts whose file operations and log lines are counted, so that a breakpoint can wait for one.
     pub counted_hosts: Vec<HostId>,
+    /// The calls between hosts with different roles are sites, and can fail. Following them does not change the run.
+    pub roles: Vec<(HostId, CallRole)>,
     /// Whether threads can be held. Like the next four options, it only costs time, and changes nothing until a hold is requested.
     pub has_holds: bool,
     /// Whether they can be held in the machine code of servers.
@@ -83,6 +85,7 @@ impl Options {
             records_events: false,
             records_files: false,
             counted_hosts: Vec::new(),
+            roles: Vec::new(),
             has_holds: false,
             holds_in_code: false,
             max_holds: None,

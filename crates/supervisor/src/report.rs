@@ -8,7 +8,7 @@ use std::process::ExitStatus;
 use rashomon_binary::{Coverage, SourceFrame};
 use rashomon_command::OpenedFiles;
 use rashomon_control::{HostId, Overrun, RunHash};
-use rashomon_core::{HoldOptions, HoldPlace, RejectedCall, Time};
+use rashomon_core::{CallFailure, HoldOptions, HoldPlace, RejectedCall, Time};
 use rashomon_events::Events;
 use serde::{Deserialize, Serialize};
 
@@ -74,6 +74,8 @@ pub enum SiteName {
     LogLine(String),
     /// The name of a function. It is only listed if a thread was held there for a fault, or if no earlier run has called it.
     Function(String),
+    /// A [call](rashomon_core::call_site) to another role. Its visits are those of the caller.
+    Call(String),
 }
 
 /// One or more calls of a host at a site, in quick succession.
@@ -85,8 +87,10 @@ pub struct SiteVisit {
     pub host: HostId,
     /// Their number.
     pub calls: u32,
-    /// When a breakpoint has stopped the host at the last one.
+    /// When a breakpoint has stopped the host at the last one, or a fault has hit that call.
     pub stopped_at: Option<Time>,
+    /// In the second case: what has happened to the call.
+    pub failure: Option<CallFailure>,
 }
 
 /// A thread that did not run for some time, while the others of its host did.

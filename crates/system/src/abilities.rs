@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rashomon_core::NodeId;
+use rashomon_core::{CallRole, NodeId};
 use rashomon_history::{Call, Returned};
 use rashomon_nemesis::{DiskBehavior, Exclusions, FaultKind, NodeSelector};
 use rashomon_server::{BugDescription, LeftOut};
@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::{
     CheckResult, ClientConfig, Cluster, Environment, FaultSteps, FinishedRun, Future, HealthProbe, Host, Layout,
     Membership, NodeRole, NodeStatus, Plan, Rules, Setting, Settings, SetupCommand, Simulator, Sizes, StartTask,
-    SystemError, SystemRef, TestCommands, TlsFiles, Violation,
+    SystemError, TestCommands, TlsFiles, Violation,
 };
 
 /// The abilities of a system. A system names those that it implements:
@@ -125,6 +125,11 @@ pub trait Configuration {
 
     /// The nodes of each role that `--fault-target` can name.
     fn roles(&self, _plan: &Plan) -> BTreeMap<String, Vec<NodeId>> {
+        BTreeMap::new()
+    }
+
+    /// The role of each node, for the calls between roles. Empty if there are fewer than two.
+    fn call_roles(&self, _plan: &Plan) -> BTreeMap<NodeId, CallRole> {
         BTreeMap::new()
     }
 
@@ -408,11 +413,37 @@ pub trait Administration {
     /// There is no such fault, or a template is wrong.
     fn steps(&self, cluster: &Cluster<'_>, host: &Host, name: Option<&str>) -> Result<FaultSteps, SystemError>;
 
-    /// The same system, but it looks for its programs anew: in this version, or else in its own.
+    /// What the fault `upgrade` does in this plan: what `--upgrade-to` names, or else the description. `None` if neither does.
+    fn deploy(&self, plan: &Plan) -> Option<Deploy>;
+
+    /// The plan for the nodes that run the release of that [deploy](Self::deploy).
     ///
     /// # Errors
-    /// There is no such version.
-    fn in_version(&self, version: Option<&str>) -> Result<SystemRef, SystemError>;
+    /// There is no such version or program.
+    fn next_release(&self, plan: &Plan) -> Result<Plan, SystemError>;
+
+    /// The command that runs before the first node gets that release. The cluster has the plan of the release.
+    ///
+    /// # Errors
+    /// A template is wrong.
+    fn release_migration(&self, cluster: &Cluster<'_>) -> Result<Option<SetupCommand>, SystemError>;
+
+    /// The files that a node gets before its first start, by their path in its data folder.
+    ///
+    /// # Errors
+    /// A template is wrong.
+    fn files(&self, cluster: &Cluster<'_>, host: &Host) -> Result<BTreeMap<String, String>, SystemError>;
+}
+
+/// The rollout of the next release.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Deploy {
+    /// What names the release for people: `3.7.1`, `release=2`.
+    pub name: String,
+    /// The nodes in which it changes something. All others keep running.
+    pub nodes: BTreeSet<NodeId>,
+    /// Whether the system promises to work if a node goes back to the old release.
+    pub allows_rollback: bool,
 }
 
 /// Checks the servers while the workload runs.
@@ -466,6 +497,11 @@ pub trait Definition {
 
     /// The system as it is named on the command line, such as the path of its file.
     fn argument(&self) -> &str;
+
+    /// Whether it has nodes for which [`is_dependency`](Self::is_dependency) is true.
+    fn is_application(&self, plan: &Plan) -> bool {
+        NodeId::all(plan.nodes).any(|node| self.is_dependency(plan, node))
+    }
 
     /// What the user should know before a run, such as ignored keys, as one line each.
     fn notices(&self) -> Vec<String>;

@@ -129,6 +129,8 @@ pub struct StartTask {
 pub enum StartAction {
     /// Runs the steps of a node, and starts it.
     Node(NodeId),
+    /// Waits until the health probe of a node says that it is ready.
+    AwaitReady(NodeId),
     /// Runs a command, such as a health check.
     Run {
         /// For errors: `waiting until the service db is healthy`.

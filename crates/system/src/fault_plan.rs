@@ -152,6 +152,11 @@ impl Plan {
         for kind in FaultKind::ALL.into_iter().filter(|kind| kind.needs_files()) {
             roles.values().flatten().for_each(|node| exclusions.add(kind, *node));
         }
+        for kind in self.faults.kinds.iter().filter(|kind| kind.changes_version()) {
+            let changed = self.deploy().map(|deploy| deploy.nodes).unwrap_or_default();
+            let unchanged = NodeId::all(self.layout().servers).filter(|node| !changed.contains(node));
+            unchanged.for_each(|node| exclusions.add(*kind, node));
+        }
         exclusions
     }
 

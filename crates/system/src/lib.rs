@@ -49,8 +49,8 @@ mod text;
 mod tls;
 
 pub use abilities::{
-    Abilities, Administration, Configuration, DataReuse, Definition, DynamicMembership, FinalReads, Guarantees, Health,
-    HostVolume, Inspector, Installation, PlantedBugs, Setup, StoppedNode, StoredData, UnfinishedWork,
+    Abilities, Administration, Configuration, DataReuse, Definition, Deploy, DynamicMembership, FinalReads, Guarantees,
+    Health, HostVolume, Inspector, Installation, PlantedBugs, Setup, StoppedNode, StoredData, UnfinishedWork,
 };
 pub use access::{Access, AccessError, Login, http_client};
 pub use arguments::Arguments;

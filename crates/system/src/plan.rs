@@ -10,8 +10,8 @@ use rashomon_nemesis::{NodeSelector, Selection};
 use rashomon_workloads::{Generator, Parameters, RequestedConsistency, Role, WorkloadRef};
 
 use crate::{
-    DataReuse, EnvironmentPlan, FaultPlan, Installation, Layout, Load, LongRun, Origin, RunBudget, Setting, Settings,
-    Setup, Simulation, SystemError, SystemRef,
+    DataReuse, Deploy, EnvironmentPlan, FaultPlan, Installation, Layout, Load, LongRun, Origin, RunBudget, Setting,
+    Settings, Setup, Simulation, SystemError, SystemRef,
 };
 
 /// One run. `rashomon-store` has the form in which it is saved.
@@ -206,25 +206,22 @@ impl Plan {
         self.upgraded()?.map_or(Ok(()), is_installed)
     }
 
-    /// The plan for the nodes that the fault `upgrade` has restarted; `None` without `--upgrade-to`.
+    /// See [`Administration::deploy`](crate::Administration::deploy).
+    #[must_use]
+    pub fn deploy(&self) -> Option<Deploy> {
+        self.system.abilities().administration?.deploy(self)
+    }
+
+    /// The plan for the nodes that the fault `upgrade` has restarted; `None` if there is no next release.
     ///
     /// # Errors
     /// The system has no such version or program.
     pub fn upgraded(&self) -> Result<Option<Self>, SystemError> {
-        let Some(target) = &self.faults.settings.upgrade_to else { return Ok(None) };
-        let abilities = self.system.abilities();
-        let administration = abilities.administration.ok_or("only a system with a description can be upgraded")?;
-        let (version, programs) = match target.split_once('=') {
-            None => (Some(target.as_str()), BTreeMap::new()),
-            Some((name, path)) => {
-                let known = abilities.installation.map(Installation::replaceable_programs).unwrap_or_default();
-                if !known.iter().any(|known| known == name) {
-                    return Err(format!("{name} is not in `install.binaries` of the description").into());
-                }
-                (None, self.programs.clone().into_iter().chain([(name.into(), path.into())]).collect())
-            }
-        };
-        Ok(Some(Self { system: administration.in_version(version)?, programs, ..self.clone() }))
+        if self.faults.settings.upgrade_to.is_none() && self.deploy().is_none() {
+            return Ok(None);
+        }
+        let administration = self.system.abilities().administration;
+        administration.ok_or("only a system with a description can be upgraded")?.next_release(self).map(Some)
     }
 
     /// The version of the system on this machine, as far as it is known without running a node.

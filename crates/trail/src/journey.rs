@@ -12,6 +12,7 @@ use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{Anomaly, Trail};
 
 use crate::Tracer;
+use crate::calls::HttpCall;
 use crate::history::responder;
 use crate::subject::{Subject, operations_of};
 
@@ -38,6 +39,10 @@ pub(crate) struct Journey<'a> {
     pub(crate) period: RangeInclusive<Time>,
     /// All in the period, in order.
     pub(crate) matches: Vec<Match<'a>>,
+    /// The same for HTTP requests, each with the position of the value in it.
+    pub(crate) calls: Vec<(&'a HttpCall<'a>, Range<usize>)>,
+    /// The nodes whose files are of no interest.
+    pub(crate) intact_dependencies: BTreeSet<NodeId>,
 }
 
 impl<'a> Journey<'a> {
@@ -46,8 +51,21 @@ impl<'a> Journey<'a> {
         let start = subject.writer.invoked;
         let end = witness.iter().filter_map(|operation| operation.completed).max().filter(|end| *end > start);
         let period = start..=end.unwrap_or(Time::MAX);
-        let matches = tracer.matches(&subject, period.clone()).collect();
-        Self { tracer, subject, anomaly, witness, period, matches }
+        let matches = Vec::from_iter(tracer.matches(&subject, period.clone()));
+        let calls = tracer.calls.iter().filter(|call| period.contains(&call.start().time));
+        let calls = calls.filter_map(|call| Some((call, subject.pattern.find(&call.bytes)?))).collect();
+        let losses = matches.iter().filter(|found| found.event.kind() == Kind::Loss);
+        let intact_dependencies =
+            &tracer.application.dependencies - &losses.filter_map(|found| found.event.node).collect();
+        let mut journey =
+            Self { tracer, subject, anomaly, witness, period, matches: Vec::new(), calls, intact_dependencies };
+        journey.matches = matches.into_iter().filter(|found| !journey.is_inside_dependency(found.event)).collect();
+        journey
+    }
+
+    pub(crate) fn is_inside_dependency(&self, event: &Event) -> bool {
+        let is_of_files = matches!(event.kind(), Kind::File | Kind::Loss);
+        is_of_files && event.node.is_some_and(|node| self.intact_dependencies.contains(&node))
     }
 
     pub(crate) fn trail(&self) -> Trail {

@@ -1,7 +1,8 @@
 //! Follows the value of a violation through the events of a run: who sent it, who wrote it to a file, and where it was lost.
 //!
 //! It knows no protocol and no file format. `subject.rs` chooses the value, `pattern.rs` finds it in bytes, and `journey.rs` collects its
-//! events. `steps.rs` and `summary.rs` describe them. They state what happened, never that it is the cause. `loss.rs` names the file operation that has lost a value.
+//! events. `steps.rs` and `summary.rs` describe them. They state what happened, never that it is the cause. `loss.rs` names the file operation that has lost a value,
+//! and `application.rs` the call or the deploy that it has met.
 //!
 //! ```
 //! use rashomon_trail::Tracer;
@@ -10,6 +11,8 @@
 //! assert!(Tracer::new(&history, &events).follow_operation(0).is_none());
 //! ```
 
+mod application;
+mod calls;
 mod crash;
 mod history;
 mod journey;
@@ -29,6 +32,8 @@ use rashomon_history::{History, Operation};
 use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 use rashomon_verdict::{Anomaly, KnownKind, Trail};
 
+pub use application::{Application, Circumstance};
+use calls::{HttpCall, http_calls};
 pub use history::events_of;
 use journey::Journey;
 pub use loss::{LossCause, LostAt, may_restart};
@@ -47,6 +52,8 @@ pub struct Tracer<'a> {
     faults: Vec<FaultInterval>,
     /// The events that can carry a value, each with the bytes to search.
     carriers: Vec<(&'a Event, Cow<'a, [u8]>)>,
+    calls: Vec<HttpCall<'a>>,
+    application: Application,
 }
 
 impl<'a> Tracer<'a> {
@@ -58,7 +65,14 @@ impl<'a> Tracer<'a> {
             _ => Some((event, event.content()?.decoded())),
         };
         let carriers = events.list.iter().filter(|event| !is_assertion(event)).filter_map(with_bytes).collect();
-        Self { history, events, faults: fault_intervals(history), carriers }
+        let (faults, calls) = (fault_intervals(history), http_calls(events));
+        Self { history, events, faults, carriers, calls, application: Application::default() }
+    }
+
+    /// Sets the parts that the nodes play.
+    #[must_use]
+    pub fn with_application(self, application: Application) -> Self {
+        Self { application, ..self }
     }
 
     /// `None` if the violation names no value that a client has written or a message has, and is no crash.

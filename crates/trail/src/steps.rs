@@ -9,6 +9,7 @@ use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{TrailStep, clipped};
 
 use crate::Tracer;
+use crate::calls::between_roles;
 use crate::history::{completion, invocation};
 use crate::journey::{Journey, Match, hits, is_successful_write};
 use crate::unrecorded::UNRECORDED;
@@ -36,7 +37,9 @@ impl Journey<'_> {
         let mut steps = Vec::from_iter((writer.invoke_index != UNRECORDED).then(|| tracer.step(&invocation(writer))));
         steps.extend(faults.iter().map(|fault| tracer.fault_step(fault)));
         let mut of_nodes = Vec::from_iter(self.shown_matches().into_iter().map(|it| (it.event, self.match_step(it))));
-        of_nodes.extend(self.other_events(&faults).into_iter().map(|event| (event, self.step_with_sync(event))));
+        of_nodes.extend(self.call_steps());
+        let others = self.other_events(&faults).into_iter().filter(|event| !self.is_inside_dependency(event));
+        of_nodes.extend(others.map(|event| (event, self.step_with_sync(event))));
         // Events often have the same time. Their addresses have the order of the list.
         of_nodes.sort_by_key(|(event, _)| std::ptr::from_ref(*event));
         steps.extend(of_nodes.into_iter().map(|(_, step)| step));
@@ -46,11 +49,42 @@ impl Journey<'_> {
         steps
     }
 
+    /// Each request counts, because the bug is often in a retry.
+    fn call_steps(&self) -> Vec<(&Event, TrailStep)> {
+        let roles = &self.tracer.events.roles;
+        let first_failed = self.calls.iter().position(|(call, _)| call.delivered_status().is_none());
+        let mut has_retry = false;
+        let mut steps = Vec::new();
+        for (index, (call, range)) in self.calls.iter().enumerate().take(MAX_MATCHES) {
+            let earlier = self.calls[..index].iter().map(|(other, _)| *other).find(|other| call.repeats(other, roles));
+            // The later ones mostly repeat these two.
+            let is_first_retry = earlier.is_some() && !std::mem::replace(&mut has_retry, true);
+            let shows_bytes = earlier.is_none() || is_first_retry;
+            let found = Match { event: call.start(), bytes: &call.bytes, range: range.clone() };
+            let step = TrailStep {
+                text: clipped(&call.describe(earlier, roles), MAX_TEXT_CHARS).into(),
+                excerpt: if shows_bytes { excerpt(&found) } else { String::new() },
+                is_unusual: first_failed == Some(index) || is_first_retry,
+                ..self.tracer.step(call.start())
+            };
+            steps.push((call.start(), step));
+        }
+        steps
+    }
+
+    /// Whether an application sends it to one of its dependencies, in any protocol.
+    fn is_call_to_dependency(&self, event: &Event) -> bool {
+        let dependencies = &self.tracer.application.dependencies;
+        between_roles(event, &self.tracer.events.roles).is_some_and(|(_, receiver)| dependencies.contains(&receiver))
+    }
+
     /// Later events of a link, a file or a log mostly repeat the first one, unless they end differently.
     fn shown_matches(&self) -> Vec<&Match<'_>> {
         let mut shown = BTreeSet::new();
         let mut matches = Vec::new();
-        for found in &self.matches {
+        let in_calls = Vec::from_iter(self.calls.iter().flat_map(|(call, _)| &call.parts));
+        for found in self.matches.iter().filter(|found| !in_calls.iter().any(|part| std::ptr::eq(**part, found.event)))
+        {
             let (receiver, path) = match &found.event.action {
                 // The completions show what clients have got.
                 Action::Message(message) if message.receiver.is_none() => continue,
@@ -59,7 +93,9 @@ impl Journey<'_> {
                 Action::Loss { path, .. } => (None, path.as_str()),
                 _ => (None, ""),
             };
-            if shown.insert((found.event.kind(), found.event.node, receiver, path, found.event.is_unusual())) {
+            let is_first =
+                shown.insert((found.event.kind(), found.event.node, receiver, path, found.event.is_unusual()));
+            if is_first || self.is_call_to_dependency(found.event) {
                 matches.push(found);
             }
         }
@@ -110,6 +146,8 @@ impl Journey<'_> {
         for loss in dropped.chain(torn).chain(self.last_damage_to_files()) {
             faults.extend(loss.node.and_then(|node| tracer.last_crash_or_disk_fault(node, loss.time)));
         }
+        let failed_calls = self.calls.iter().map(|(call, _)| call).filter(|call| call.delivered_status().is_none());
+        faults.extend(failed_calls.flat_map(|call| tracer.faults_during(call.start().time..=call.start().time)));
         faults.extend(self.crash_of_last_receiver().map(|(.., crash)| crash));
         let has_visible_end = !faults.is_empty();
         faults.extend(tracer.faults_during(writer.invoked..=self.end_of_write()));

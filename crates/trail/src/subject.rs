@@ -20,6 +20,9 @@ impl<'a> Subject<'a> {
         if witness.is_empty() {
             return Self::named_in(&anomaly.summary, operations);
         }
+        if let Some(subject) = witness.iter().find_map(|read| Self::read_twice(read, anomaly, operations)) {
+            return Some(subject);
+        }
         let has_key = |subject: &Self| anomaly.key.as_ref().is_none_or(|key| *key == subject.pattern.key);
         let in_witness = Vec::from_iter(witness.iter().flat_map(|it| Self::written_by(it)).filter(has_key));
         // A write that has failed is only in a witness if it had an effect.
@@ -29,6 +32,21 @@ impl<'a> Subject<'a> {
         let subject = subject.or_else(|| Self::in_reads(anomaly, &witness, operations));
         let subject = subject.or_else(|| Self::most_specific(in_witness.into_iter().rev(), operations));
         subject.or_else(|| Self::quoted_in(&anomaly.explanation, operations))
+    }
+
+    /// An element that the list of this read has twice, although only one operation has written it.
+    fn read_twice(read: &Operation, anomaly: &Anomaly, operations: &'a [Operation]) -> Option<Self> {
+        let key = anomaly.key.clone().or_else(|| Some(read.call.key()?.to_string()))?;
+        let mut seen = BTreeSet::new();
+        let repeated = read_elements(read, &key)?.iter().filter(|element| !seen.insert(*element));
+        let candidates = BTreeSet::from_iter(repeated.flat_map(|element| patterns(&key, element)));
+        if candidates.is_empty() {
+            return None;
+        }
+        let subjects = operations.iter().flat_map(Self::written_by).filter(|it| candidates.contains(&it.pattern));
+        let subject = Self::most_specific(subjects, operations)?;
+        let writes = operations.iter().flat_map(Self::written_by).filter(|it| it.pattern == subject.pattern);
+        (writes.count() == 1).then_some(subject)
     }
 
     /// For a witness that only reads, such as a watch. Its explanation has other numbers, too, but writes a value as `k1 = "54"`.
@@ -177,6 +195,11 @@ pub(crate) fn has_read(operation: &Operation, pattern: &Pattern) -> bool {
 
 /// `None` if the operation has not read this key.
 fn read_values(operation: &Operation, key: &str) -> Option<BTreeSet<String>> {
+    let values = read_elements(operation, key)?;
+    Some(values.iter().flat_map(|value| patterns(key, value)).map(|pattern| pattern.value).collect())
+}
+
+fn read_elements<'a>(operation: &'a Operation, key: &str) -> Option<&'a [Value]> {
     let mut returned = operation.outcome.returned()?;
     if let Returned::Versioned { returned: inner, .. } = returned {
         returned = inner;
@@ -193,7 +216,7 @@ fn read_values(operation: &Operation, key: &str) -> Option<BTreeSet<String>> {
         }
         _ => return None,
     };
-    Some(values.iter().flat_map(|value| patterns(key, value)).map(|pattern| pattern.value).collect())
+    Some(values)
 }
 
 pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {

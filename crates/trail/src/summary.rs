@@ -171,7 +171,7 @@ impl Journey<'_> {
         let writes = self.first_writes();
         let readers = self.messages().filter(|(_, it)| self.is_read_in_time(it)).filter_map(|(_, it)| it.receiver);
         let mut facts = Vec::new();
-        for node in BTreeSet::from_iter(readers) {
+        for node in &BTreeSet::from_iter(readers) - &self.intact_dependencies {
             let is_own_call = |event: &Event| event.node == Some(node) && event.kind() == Kind::File;
             let own = Vec::from_iter(writes.iter().filter(|(event, _)| is_own_call(event)).map(|(_, call)| &call.path));
             let mut other_paths =
@@ -207,7 +207,9 @@ impl Journey<'_> {
             [(is_between_nodes, "between the nodes", "message"), (is_write, "into files", "write")]
         {
             let mut recognized = self.matches.iter().map(|found| found.event).chain(sample.iter().copied());
-            if during.iter().any(is_of_kind) && !recognized.any(is_of_kind) {
+            if during.iter().any(|event| is_of_kind(event) && !self.is_inside_dependency(event))
+                && !recognized.any(is_of_kind)
+            {
                 limits.push(format!("It can't be followed {place}: Rashomon recognizes no value in any {carrier}."));
             }
         }

@@ -181,6 +181,18 @@ fn the_last_rewrite_is_named_if_no_write_shows_the_value() {
 }
 
 #[test]
+fn the_trail_follows_the_element_that_was_read_twice() {
+    let mut history = TestHistory::default();
+    history.ok(0, "n1", 0, 5 * MS, "append", "l0", "1");
+    history.ok(0, "n1", 10 * MS, 20 * MS, "append", "l0", "2");
+    history.ok(0, "n1", 30 * MS, 40 * MS, "read", "l0", "[1, 2, 2]");
+    let history = history.build();
+    let anomaly = Anomaly { operations: history.operations().iter().map(Into::into).collect(), ..Anomaly::default() };
+    let events = Events { has_details: true, ..Events::default() };
+    assert_eq!(Tracer::new(&history, &events).follow(&anomaly).unwrap().title, "the trail of value 2 of key l0");
+}
+
+#[test]
 fn the_trail_follows_the_value_in_the_headline() {
     let mut history = TestHistory::default();
     history.ok(0, "n1", 0, 5 * MS, "write", "r1", "1");

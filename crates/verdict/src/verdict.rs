@@ -12,7 +12,7 @@ use crate::statistics::Statistics;
 use crate::{Anomaly, Goal, NodeEvent, OperationRecord, PropertyResult, TrustProblem};
 
 /// The version of the format of `verdict.json`. `rashomon-store` migrates the older ones.
-pub const SCHEMA_VERSION: u32 = 5;
+pub const SCHEMA_VERSION: u32 = 6;
 
 /// The result of a check or a run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

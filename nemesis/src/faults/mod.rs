@@ -4,6 +4,7 @@
 //! If it needs a new [`FaultCommand`], carry that out in each environment. Schedules, shrinking, goals, reports and the
 //! command line need no change.
 
+pub mod call;
 pub mod client;
 pub mod clock;
 pub mod custom;
@@ -23,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Deref;
 
-use rashomon_core::{NodeId, Preemption, list_nodes};
+use rashomon_core::{CallFault, NodeId, Preemption, list_nodes};
 use serde::{Deserialize, Serialize};
 
 use crate::{Clients, FaultInfo, FaultType, Grudge, Links};
@@ -94,6 +95,7 @@ faults! {
     upgrade::Upgrade,
     custom::Custom,
     hold::Hold,
+    call::Call,
 }
 
 /// A command for the environment that runs the cluster. Faults start and end with them.
@@ -140,6 +142,8 @@ pub enum FaultCommand {
     Erase(NodeId),
     /// Use the other version from the next start of this server on.
     Upgrade(NodeId),
+    /// Use the first version again from the next start of this server on.
+    RollBack(NodeId),
     /// Run the commands that begin a custom fault.
     BeginCustom {
         /// Its name in the description.
@@ -173,6 +177,8 @@ pub enum FaultCommand {
     PauseClients(Clients),
     /// Hold the threads of exactly these nodes from now on.
     Hold(BTreeMap<NodeId, Preemption>),
+    /// Fail exactly these calls from now on. Each fault has the nodes from or to which they go.
+    FailCalls(BTreeMap<CallFault, BTreeSet<NodeId>>),
 }
 
 impl fmt::Display for FaultCommand {
@@ -197,6 +203,8 @@ impl fmt::Display for FaultCommand {
             Self::Damage { nodes, damage } => write!(f, "{damage} on {}", list_nodes(nodes)),
             Self::Erase(node) => write!(f, "erase {node}"),
             Self::Upgrade(node) => write!(f, "upgrade {node}"),
+            Self::RollBack(node) => write!(f, "roll back {node}"),
+            Self::FailCalls(faults) => list(f, "calls", faults.keys().map(|fault| format!("fail: {fault}"))),
             Self::BeginCustom { name, node } => write!(f, "begin {name} on {node}"),
             Self::EndCustom { name, node } => write!(f, "end {name} on {node}"),
             Self::JumpClocks { nodes, ahead_ms } => {

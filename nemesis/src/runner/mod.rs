@@ -455,7 +455,7 @@ fn fast_polls_for(event: &Event) -> Duration {
         Event::LeaderChange | Event::Serving | Event::LargeSync | Event::MetadataSync | Event::Hold { .. } => {
             Duration::ZERO
         }
-        Event::FileOperation { .. } | Event::Code(_) => Duration::ZERO,
+        Event::FileOperation { .. } | Event::Code(_) | Event::Call { .. } | Event::FailedCall => Duration::ZERO,
         Event::Sync | Event::AfterSync | Event::AfterBurst | Event::AfterResponse => FAST_POLLS_FOR,
         Event::Log(_) => Duration::MAX,
     }

@@ -8,7 +8,7 @@ use rashomon_store::project;
 use rashomon_system::quote;
 use rashomon_verdict::printable_lines;
 
-use super::{Failure, absolute, create, exists, ignore_results, project_file, system_name};
+use super::{BLANK, Failure, absolute, create, exists, ignore_results, project_file, system_name};
 use crate::systems::CATALOG;
 
 const HTTP: &str = r#"# Replace these by the requests of your API. If it is not a register, see docs/guides/your-workload.md.
@@ -19,8 +19,6 @@ const OWN_WORKLOAD: &str = r#"# Without `port` and `protocol`, the test commands
 # If there are none, because a service makes its own load and has assertions, use this line:
 # test = [{ command = ["sleep", "1"] }]
 "#;
-/// Marks a value that the user must fill in. It is not valid TOML, so a test fails and shows its line.
-const BLANK: &str = "???";
 const COCKROACH_PORT: u16 = 26257;
 
 /// Writes the description and a project file into `folder`, by default that of the compose file.

@@ -1,6 +1,7 @@
 //! `rashomon init`: creates a project, with a small working example that the user replaces with their own system.
 
 mod compose;
+mod openapi;
 mod template;
 
 use std::fs::{self, File};
@@ -14,15 +15,20 @@ use rashomon_store::project;
 use rashomon_system::quote;
 
 use super::Failure;
+use openapi::Api;
 use template::{Example, Template};
 
 /// Where coding agents look for the skills of a repository.
 const SKILL_PATH: &str = ".agents/skills/rashomon/SKILL.md";
 
+/// Marks a value that the user must fill in. It is not valid TOML, so a test fails and shows its line.
+const BLANK: &str = "???";
+
 const EXAMPLES: &str = "\
 Examples:
   rashomon init my-engine --template storage    a project for a storage engine
   rashomon init --from compose.yaml             a project for the services of a compose file
+  rashomon init --from openapi.json             a project with the operations of an API
   rashomon init --skill                         instructions for a coding agent that sets up the tests
 
 Existing files are never changed.";
@@ -35,7 +41,7 @@ pub(crate) struct InitArgs {
     /// Kind of example to start from
     #[arg(long, value_enum, value_name = "KIND", default_value_t = Template::Service)]
     template: Template,
-    /// Start from the services of this compose file instead [default folder: that of the file]
+    /// Start from this compose file or OpenAPI 3 document instead [default folder: that of the file]
     #[arg(long, value_name = "FILE", conflicts_with = "template")]
     from: Option<PathBuf>,
     /// Only write instructions for coding agents, to .agents/skills/rashomon/SKILL.md
@@ -47,7 +53,10 @@ pub(crate) struct InitArgs {
 pub(crate) fn run(args: &InitArgs) -> Result<ExitCode, Failure> {
     let folder = args.folder.as_deref().unwrap_or(Path::new(""));
     if let Some(file) = &args.from {
-        compose::run(file, args.folder.as_deref())?;
+        match Api::read(file) {
+            Some(api) => api.create_project(args.folder.as_deref().or(file.parent()).unwrap_or(folder))?,
+            None => compose::run(file, args.folder.as_deref())?,
+        }
     } else if args.skill {
         create(folder, &[(SKILL_PATH, include_str!("SKILL.md"))])?;
         outln!("\nIf your agent reads its skills from another folder, move the folder `rashomon` there.");

@@ -10,6 +10,8 @@ pub(super) enum Template {
     Service,
     /// An application with a job queue
     Queue,
+    /// An application that calls somebody else's service
+    WebService,
 }
 
 /// The files of a template.
@@ -54,6 +56,16 @@ impl Template {
                 ],
                 file_with_bug: "app.py",
                 guide: "job-queue.md",
+            },
+            Self::WebService => Example {
+                description: text_of!("web-service/web-service.toml"),
+                programs: &[
+                    ("app.py", text_of!("web-service/app.py")),
+                    ("payments.py", text_of!("web-service/payments.py")),
+                    ("rules.py", text_of!("web-service/rules.py")),
+                ],
+                file_with_bug: "app.py",
+                guide: "web-service.md",
             },
         }
     }

@@ -34,7 +34,7 @@ fn find_label<'a>(service: &Entry<'a>) -> Option<Entry<'a>> {
 
 fn property_of(word: &str) -> Option<fn(FaultKind) -> bool> {
     Some(match word {
-        "network" => FaultKind::affects_network,
+        "network" => |kind| kind.affects_network() || kind.fails_calls(),
         // The others may make the server exit.
         "kill" => |kind| kind.kills_nodes() || kind.disturbs_disks() || kind.changes_members(),
         "pause" => |kind| kind.pauses_nodes() || kind.holds_threads(),

@@ -32,7 +32,9 @@ use rashomon_template::fill;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::description::{Description, DescriptionError, File, MAX_NODES, Probe, Process, Role, Setting, a_minute};
+use crate::description::{
+    Description, DescriptionError, ErrorResponse, File, MAX_NODES, Probe, Process, Role, Setting, a_minute,
+};
 pub use clients::ClientTarget;
 use lifecycle::HealthOptions;
 pub(crate) use lifecycle::health_command;
@@ -70,6 +72,15 @@ pub struct ServiceOptions {
     /// The faults that may hit its nodes, or `[]` for none [default: all that its labels and the description allow].
     #[schemars(with = "Option<Vec<String>>")]
     pub faults: Option<Vec<FaultKind>>,
+    /// Whether it stands for somebody else's service. It keeps running and keeps its data, but calls to it fail.
+    #[serde(default)]
+    pub external: bool,
+    /// The errors of that service, besides 429, 500, 502, 503 and 504.
+    #[serde(default)]
+    pub errors: Vec<ErrorResponse>,
+    /// Further host names of its nodes, such as the one that the service has in production.
+    #[serde(default)]
+    pub hosts: Vec<String>,
     /// Its unsupported keys that it works without, such as `privileged`.
     #[serde(default)]
     pub ignore: Vec<String>,
@@ -468,13 +479,25 @@ impl Description {
 
     fn role_for(&self, own: &Definition, servers: &[&Definition], options: ServiceOptions) -> Role {
         let client_port = own.client_port(self.port, servers);
-        let clients = options.clients.unwrap_or(client_port.is_some());
+        let clients = !options.external && options.clients.unwrap_or(client_port.is_some());
         let port = client_port.or(if clients { Some(self.port) } else { own.ports.first().copied() });
-        let ServiceOptions { ready, leader, faults, .. } = options;
-        let faults = faults.or_else(|| own.faults.clone());
+        let ServiceOptions { ready, leader, faults, external, errors, hosts, .. } = options;
+        let faults = faults.or_else(|| own.faults.clone().filter(|_| !external));
         let name = role_name(&own.service.name);
         let nodes = Some(own.replicas);
-        Role { name, nodes, port: options.port.or(port).or(Some(0)), ready, leader, clients, faults, ..Role::default() }
+        Role {
+            name,
+            nodes,
+            port: options.port.or(port).or(Some(0)),
+            ready,
+            leader,
+            clients,
+            faults,
+            external,
+            errors,
+            hosts,
+            ..Role::default()
+        }
     }
 
     /// Whether this process is that of a service that runs once.
@@ -512,7 +535,10 @@ impl Description {
 }
 
 fn exclusion_notice(role: &Role) -> Option<String> {
-    let excluded = FaultKind::ALL.into_iter().filter(|kind| !role.allows(*kind));
+    if role.external {
+        return Some(format!("{} is external, so only calls to it fail", role.name));
+    }
+    let excluded = FaultKind::ALL.into_iter().filter(|kind| !role.lists(*kind));
     let names = Vec::from_iter(excluded.map(FaultKind::name));
     (!names.is_empty()).then(|| format!("{} is excluded from these faults: {}", role.name, names.join(", ")))
 }

@@ -19,7 +19,7 @@ impl Description {
     }
 
     /// Finds the `system` of each role, and declares its settings as `ROLE.NAME`.
-    pub(crate) fn add_parts(&mut self, built_in: &[Self]) -> Result<(), String> {
+    pub(crate) fn add_parts(&mut self, built_in: &[&Self]) -> Result<(), String> {
         for role in &mut self.roles {
             let Some(system) = &role.system else { continue };
             let in_role = |problem| format!("in the role {}: {problem}", role.name);
@@ -31,6 +31,10 @@ impl Description {
             }
             part.port = *role.port.get_or_insert(part.port);
             role.clients = false;
+            if let Some(service) = part.roles.first() {
+                role.external = service.external;
+                role.errors.extend_from_slice(&service.errors);
+            }
             role.part = Some(part.into());
         }
         Ok(())
@@ -53,14 +57,16 @@ impl Description {
         Ok(settings.into_iter().map(declare).collect())
     }
 
-    /// A part gets its files, `[[init]]`, processes and the health probe of its protocol. It must need nothing else.
+    /// Whether it is a single external role, such as S3. It has no clients, so it can only be a part.
+    pub(crate) fn is_service(&self) -> bool {
+        matches!(&self.roles[..], [role] if role.external) && self.protocol == Protocol::None && self.tests.is_empty()
+    }
+
+    /// A part gets its files, `[[init]]`, processes and its health probe. It must need nothing else.
     fn can_be_part(&self) -> bool {
-        matches!(self.protocol, Protocol::Native(_))
-            && self.min_nodes == 1
-            && self.roles.is_empty()
-            && self.setup.is_empty()
-            && self.probes().next().is_none()
-            && !self.has_images()
+        let has_native_probe = matches!(self.protocol, Protocol::Native(_)) && self.probes().next().is_none();
+        let is_plain = self.is_service() || (has_native_probe && self.roles.is_empty());
+        is_plain && self.min_nodes == 1 && self.setup.is_empty() && !self.has_images()
     }
 
     pub(crate) fn check_parts(&self, protocols: &[NativeProtocol]) -> Result<(), String> {
@@ -86,15 +92,17 @@ impl Description {
             Err(format!("{name} has its own processes, files and probes: remove those of this role"))
         } else if self.membership.is_some() {
             Err(format!("[membership] would also remove the nodes of {name}: use a [[fault]] with a role instead"))
+        } else if part.is_service() {
+            part.check_servers(protocols)
         } else {
             part.check(protocols)
         }
     }
 }
 
-fn find_part(system: &str, built_in: &[Description]) -> Result<Description, String> {
+fn find_part(system: &str, built_in: &[&Description]) -> Result<Description, String> {
     let (name, version) = split_version(system);
-    let possible = || built_in.iter().filter(|description| description.can_be_part());
+    let possible = || built_in.iter().copied().filter(|description| description.can_be_part());
     let Some(mut part) = possible().find(|description| description.name == name).cloned() else {
         let known = Vec::from_iter(possible().map(|description| description.name.as_str())).join(", ");
         return Err(format!("{system:?} can't be the system of a role: use one of {known}, or write a [[process]]"));

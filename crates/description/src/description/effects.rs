@@ -19,7 +19,8 @@ impl Description {
         let lines = install.sources().into_iter().flat_map(|(source, packages)| {
             packages.iter().map(move |package| format!("{} {package}", source.action()))
         });
-        let images: BTreeSet<_> = self.processes.iter().flat_map(|process| &process.image).collect();
+        let mut images: BTreeSet<_> = self.processes.iter().flat_map(|process| &process.image).collect();
+        images.extend(self.upgrade.iter().flat_map(|release| release.services.values()).map(|service| &service.image));
         let lines = lines.chain(images.into_iter().map(|image| format!("pull or unpack the image {}", quote(image))));
         let of_parts = self.parts().flat_map(|(_, part)| part.install_effects());
         lines.chain(self.version_effect()).chain(of_parts).collect()
@@ -72,6 +73,8 @@ impl Description {
                 lines.push(format!("run to {purpose}{on}: {variables}{}", self.line(&step.command)));
             }
         }
+        lines.extend(self.migrations().map(|command| format!("run to migrate: {}", self.line(command))));
+        lines.extend(self.upgrade.iter().map(|release| format!("run after an upgrade: {}", release.name())));
         lines.extend(
             self.fault_steps()
                 .iter()
@@ -139,6 +142,7 @@ impl Description {
             self.custom_faults.iter().flat_map(|fault| [&fault.begin, &fault.confirm, &fault.end]).chain(membership);
         let named = processes
             .chain(setup)
+            .chain(self.migrations().flatten())
             .chain(probes)
             .chain(faults.flatten())
             .chain(&self.client)

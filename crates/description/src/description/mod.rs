@@ -7,11 +7,14 @@ mod built_in_roles;
 mod container;
 mod defaults;
 mod effects;
+mod external;
 mod faults;
 mod misplaced_fields;
 mod parts;
 pub(crate) mod promises;
 mod protocol;
+mod release;
+mod requirements;
 mod roles;
 mod rules;
 mod safe_values;
@@ -39,10 +42,12 @@ use serde::{Deserialize, Serialize};
 use crate::{compose, logs};
 pub(crate) use container::{Volume, VolumeSource, is_host_path};
 pub use defaults::Defaults;
+pub use external::ErrorResponse;
 pub use faults::{CustomFault, Membership};
 pub use parts::{File, Probe, Process, Restart, Step, SystemVersion};
 pub use promises::Documented;
 pub use protocol::Protocol;
+pub use release::Release;
 pub use roles::Role;
 pub(crate) use rules::applies;
 pub use rules::{GuardRule, InvariantRule};
@@ -226,7 +231,7 @@ pub struct Description {
     /// Short for `volumes` of a single `[[process]]`.
     #[serde(default, skip_serializing)]
     volumes: Vec<String>,
-    /// Environment variables of all processes; the values are templates. A `[[process]]` can replace them.
+    /// Environment variables of all processes, `[[init]]` and `[[setup]]` steps; the values are templates. A `[[process]]` can replace them.
     #[serde(default, skip_serializing)]
     environment: BTreeMap<String, String>,
     /// The processes of a node.
@@ -238,6 +243,13 @@ pub struct Description {
     /// Commands that run on a node before its first start, one after the other.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub init: Vec<Step>,
+    /// A command that runs once, with the variables of the application: when the roles with `system` or `external` are ready, and
+    /// before the other nodes start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "command_line")]
+    pub migrate: Vec<String>,
+    /// The next release, which the fault `upgrade` rolls out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Release>,
     /// Promises that nodes can start from the data folders of a cluster that was stopped right after its first start, also with another
     /// workload and other `safe` settings. `--simulate` then skips `[[init]]` and `[[setup]]` in most runs, and writes each `[[file]]` again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -282,6 +294,9 @@ impl Description {
         }
         if description.roles.iter().any(|role| role.part.is_some()) {
             return Err(malformed("part can't be set: use system".into()));
+        }
+        for step in description.init.iter_mut().chain(&mut description.setup) {
+            step.environment = description.environment.clone().into_iter().chain(take(&mut step.environment)).collect();
         }
         if !description.processes.is_empty() {
             for (name, value) in take(&mut description.environment) {

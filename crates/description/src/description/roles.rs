@@ -6,7 +6,7 @@ use rashomon_nemesis::FaultKind;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Description, Probe};
+use super::{Description, ErrorResponse, Probe};
 
 /// A group of nodes. Nodes are numbered in the order of the roles.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -14,7 +14,7 @@ use super::{Description, Probe};
 pub struct Role {
     /// The name in templates, as a host name and as a target of faults: lower-case letters, digits and underscores.
     pub name: String,
-    /// The number of its nodes; if left out, all that the other roles don't need, or 1 with `system`.
+    /// The number of its nodes; if left out, all that the other roles don't need, or 1 with `system` or `external`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nodes: Option<u16>,
     /// Replaces the `port` of the description; 0 if its nodes have no clients and open no port.
@@ -26,14 +26,23 @@ pub struct Role {
     /// Replaces the `leader` of the description.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<Probe>,
-    /// Whether clients are assigned to its nodes; never with `system`.
+    /// Whether clients are assigned to its nodes; never with `system` or `external`.
     #[serde(default = "super::yes")]
     pub clients: bool,
     /// The faults that may hit its nodes, or `[]` for none [default: all that the description allows].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<String>>")]
     pub faults: Option<Vec<FaultKind>>,
-    /// The built-in system that its nodes run: `postgres`, or `postgres@17`.
+    /// Whether it stands for somebody else's service. It keeps running and keeps its data, but calls to it fail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub external: bool,
+    /// The errors of that service, besides 429, 500, 502, 503 and 504.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<ErrorResponse>,
+    /// Further host names of its nodes, such as the one that the service has in production.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<String>,
+    /// The built-in system that its nodes run: `postgres`, `postgres@17`, or `s3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system: Option<String>,
     /// Other defaults for the settings of `system`. `--set ROLE.NAME=VALUE` changes them.
@@ -46,19 +55,29 @@ pub struct Role {
 }
 
 impl Role {
-    pub(crate) fn allows(&self, kind: FaultKind) -> bool {
-        self.faults.as_ref().is_none_or(|faults| faults.contains(&kind))
+    /// Whether `faults` and `external` allow this kind.
+    pub(crate) fn lists(&self, kind: FaultKind) -> bool {
+        self.faults.as_ref().map_or(!self.external || kind.fails_calls(), |faults| faults.contains(&kind))
     }
 }
 
 impl Description {
+    /// A `[[fault]]` that names a role is meant for it, whatever that role lists.
+    pub(crate) fn allows(&self, role: &Role, kind: FaultKind) -> bool {
+        let is_named = || self.custom_faults.iter().any(|fault| fault.role.as_ref() == Some(&role.name));
+        role.lists(kind) || (kind.runs_commands() && is_named())
+    }
+
     /// Whether the roles leave enough nodes for this fault kind. A network fault needs both ends of a link.
     pub(crate) fn has_targets_for(&self, kind: FaultKind) -> bool {
-        if kind.pauses_clients() || self.roles.iter().all(|role| role.allows(kind)) {
+        let allowing = self.roles.iter().filter(|role| self.allows(role, kind));
+        if kind.fails_calls() {
+            return allowing.count() >= 2;
+        }
+        if kind.pauses_clients() || self.roles.iter().all(|role| self.allows(role, kind)) {
             return true;
         }
         let needed = if kind.affects_network() { 2 } else { 1 };
-        let allowing = self.roles.iter().filter(|role| role.allows(kind));
         allowing.map(|role| role.nodes.unwrap_or(needed)).fold(0, u16::saturating_add) >= needed
     }
 
@@ -93,7 +112,7 @@ impl Description {
     /// Whether the nodes of one role may stand in for those of the other: both serve clients, both run the same processes, or
     /// their names only differ in digits, such as etcd1 and etcd2.
     pub(crate) fn are_alike(&self, one: &Role, other: &Role) -> bool {
-        if one.part.is_some() || other.part.is_some() {
+        if [one, other].iter().any(|role| role.part.is_some() || role.external) {
             return one.name == other.name;
         }
         let stem = |role: &Role| role.name.replace(|c: char| c.is_ascii_digit(), "");
@@ -109,7 +128,7 @@ impl Description {
             |role: &Role| self.processes.iter().any(|process| process.role.as_ref() == Some(&role.name));
         let may_be_tool = |role: &Role| !role.clients && (role.port == Some(0) || has_own_process(role));
         // Beside built-in systems, the other roles are the application. Its workers only connect to others.
-        let has_parts = self.parts().next().is_some();
+        let has_parts = self.roles.iter().any(|role| role.part.is_some() || role.external);
         self.composed.is_some() || !has_parts && self.roles.iter().any(may_be_tool)
     }
 
@@ -130,8 +149,9 @@ impl Description {
         if self.roles.is_empty() {
             return;
         }
-        for role in self.roles.iter_mut().filter(|role| role.system.is_some()) {
+        for role in self.roles.iter_mut().filter(|role| role.system.is_some() || role.external) {
             role.nodes.get_or_insert(1);
+            role.clients &= !role.external;
         }
         let (min, max) = self.node_limits();
         (self.min_nodes, self.max_nodes) = (self.min_nodes.max(min), max.or(self.max_nodes));
@@ -164,12 +184,22 @@ impl Description {
                 return Err(format!("the role {name} has 0 as its nodes or port: use at least 1"));
             }
         }
+        for role in &self.roles {
+            role.check_external().map_err(|problem| format!("in the role {}: {problem}", role.name))?;
+        }
+        let gets_calls = |role: &Role| role.lists(FaultKind::Call);
+        if let Some(role) = self.roles.iter().find(|role| role.external && gets_calls(role))
+            && self.roles.iter().all(|other| other.external || !gets_calls(other))
+        {
+            return Err(format!("no call to {} could fail: add \"call\" to the `faults` of its callers", role.name));
+        }
         if self.roles.iter().filter(|role| role.nodes.is_none()).count() > 1 {
             return Err("several roles have no `nodes`: only one role can get the remaining nodes".into());
         }
         if self.protocol != super::Protocol::None && !self.roles.iter().any(|role| role.clients) {
             return Err(
-                "all roles have `clients = false` or `system`: clients need the nodes of at least one role".into()
+                "all roles have `clients = false`, `system` or `external`: clients need the nodes of at least one role"
+                    .into(),
             );
         }
         match self.node_limits() {

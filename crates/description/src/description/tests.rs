@@ -48,7 +48,7 @@ fn mistakes_are_reported_with_the_file_and_the_line() {
     assert!(problem_without("name = \"valkey\"", "name = \"../x\"").contains("lower-case"));
     assert!(problem_without("[\"register\"]", "[]").contains("workloads is empty"));
     assert!(problem_without("nodes = 1", "nodes = 0").contains("nodes is 0"));
-    assert!(problem_without("debian = [\"valkey\"]", "").contains("install names no package"));
+    assert!(problem_without("debian = [\"valkey\"]", "files = [\"a\"]").contains("install names no package"));
     assert!(problem_without("debian = [\"valkey\"]", "debian = [\"-o x\"]").contains("not the name of a package"));
     let first = problem_without("port = 6379", "port = 6379\nfirst_node_url = \"http://{{ host }}/\"");
     assert!(first.contains("in first_node_url: ") && first.contains("undefined"), "{first}");

@@ -9,8 +9,8 @@ use std::time::Duration;
 use rashomon_core::NodeId;
 use rashomon_nemesis::{NodeGroup, NodeSelector};
 use rashomon_system::{
-    Access, Administration, Cluster, FaultRequest, FaultStep, FaultSteps, Host, Plan, Settings, SystemError, SystemRef,
-    is_version, split_version,
+    Access, Administration, Cluster, Deploy, FaultRequest, FaultStep, FaultSteps, Host, Plan, Settings, SetupCommand,
+    SystemError,
 };
 use rashomon_workloads::WorkloadRef;
 
@@ -107,21 +107,23 @@ impl Administration for DescribedSystem {
         Ok(FaultSteps { begin, end: commands(end)?, may_exit, erases })
     }
 
-    fn in_version(&self, version: Option<&str>) -> Result<SystemRef, SystemError> {
-        let mut description = self.description.clone();
-        let mut argument = self.argument.clone();
-        if let Some(version) = version {
-            if !is_version(version) || description.install.versions.is_empty() {
-                let name = &description.name;
-                return Err(format!(
-                    "{name} has no version {version:?}: name one of `install.versions`, or a program as NAME=PATH"
-                )
-                .into());
-            }
-            argument = format!("{}@{}", split_version(&argument).0, description.install.select(version));
-            description.check(self.protocols)?;
+    fn deploy(&self, plan: &Plan) -> Option<Deploy> {
+        self.deploy_of(plan)
+    }
+
+    fn next_release(&self, plan: &Plan) -> Result<Plan, SystemError> {
+        self.plan_of_next_release(plan)
+    }
+
+    fn release_migration(&self, cluster: &Cluster<'_>) -> Result<Option<SetupCommand>, SystemError> {
+        self.migration_to_release(cluster)
+    }
+
+    fn files(&self, cluster: &Cluster<'_>, host: &Host) -> Result<BTreeMap<String, String>, SystemError> {
+        if let Some(part) = self.part_on(cluster.plan, host.node)? {
+            return part.files(cluster, host);
         }
-        let system = Self::new(description, self.protocols, self.guarded_store, argument, self.is_built_in);
-        Ok(SystemRef::new(Self { built_in_folder: self.built_in_folder, ..system }))
+        let files = self.template(cluster, host)?.files()?;
+        Ok(files.into_iter().map(|(path, content)| (path.into(), content)).collect())
     }
 }

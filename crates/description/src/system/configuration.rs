@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use rashomon_clients::http::SNAPSHOTS;
-use rashomon_core::NodeId;
+use rashomon_core::{CallRole, NodeId};
 use rashomon_nemesis::{DiskBehavior, Exclusions, FaultKind};
 use rashomon_system::{
     Configuration, Environment, Layout, LockSettings, Plan, Setting, SettingKind, Settings, Sizes, TEST_COMMANDS,
@@ -140,6 +140,15 @@ impl Configuration for DescribedSystem {
         roles
     }
 
+    fn call_roles(&self, plan: &Plan) -> BTreeMap<NodeId, CallRole> {
+        let of_node = |node| {
+            let role = self.role_of(plan, node).filter(|_| self.description.roles.len() > 1)?;
+            let allows_faults = role.lists(FaultKind::Call);
+            Some((node, CallRole { name: role.name.clone(), allows_faults, errors: role.service_errors() }))
+        };
+        NodeId::all(self.servers(plan)).filter_map(of_node).collect()
+    }
+
     fn tiers(&self, plan: &Plan) -> Vec<Vec<NodeId>> {
         let tier = |role| {
             let is_alike =
@@ -153,7 +162,7 @@ impl Configuration for DescribedSystem {
         let mut exclusions = Exclusions::default();
         for node in NodeId::all(self.servers(plan)) {
             let Some(role) = self.role_of(plan, node) else { continue };
-            for kind in FaultKind::ALL.into_iter().filter(|kind| !role.allows(*kind)) {
+            for kind in FaultKind::ALL.into_iter().filter(|kind| !self.description.allows(role, *kind)) {
                 exclusions.add(kind, node);
             }
         }
@@ -166,6 +175,8 @@ impl Configuration for DescribedSystem {
         faults.retain(|kind| match kind {
             _ if kind.changes_members() => membership.is_some(),
             _ if kind.runs_commands() => !custom_faults.is_empty(),
+            _ if kind.changes_version() && self.description.upgrade.is_some() => true,
+            _ if kind.fails_calls() && self.description.roles.iter().any(|role| role.external) => true,
             _ if kind.loses_unsynced_data() && listed.is_none() && self.gap_of_shared_volumes().is_some() => false,
             // Faults also hit the container of a test command, and must not destroy what it has noted.
             _ if listed.is_none() && self.are_in_containers() => kind.keeps_state(),

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rashomon_install::{Image, InstallError, Installer, Progress};
-use rashomon_system::{HostVolume, Plan, SystemError, is_version};
+use rashomon_system::{HostVolume, Plan, Settings, SystemError};
 
 use super::DescribedSystem;
 use crate::Description;
-use crate::description::{VolumeSource, is_host_path};
+use crate::description::{Release, VolumeSource, is_host_path};
 use crate::template::{NodeValues, Template};
 
 /// The images that were last found, by their path or name. They are found before a run: the sandbox can't reach their sources.
@@ -26,8 +26,13 @@ impl DescribedSystem {
         installer: &Installer,
         report: &mut dyn FnMut(Progress<'_>),
     ) -> Result<BTreeMap<String, Result<String, InstallError>>, SystemError> {
-        let names =
-            image_names(&self.description, self.description.nodes, self.description.default_settings()?.as_map())?;
+        let description = &self.description;
+        let names = names_in_both(
+            description,
+            description.upgrade.as_ref(),
+            description.nodes,
+            &description.default_settings()?,
+        )?;
         let install = |name: String| {
             let image = installer.image(&self.locate(&name), true, report);
             (name, image.map(|image| image.digest.to_string()))
@@ -40,13 +45,9 @@ impl DescribedSystem {
         if plan.hosts().is_some() || !self.description.has_images() || self.digests.get().is_some() {
             return Ok(());
         }
-        let names = |description| image_names(description, self.servers(plan), plan.settings.as_map());
-        let mut upgraded = self.description.clone();
+        let release = self.release_of(plan);
         let mut digests = BTreeMap::new();
-        if let Some(version) = plan.faults.settings.upgrade_to.as_deref().filter(|target| is_version(target)) {
-            upgraded.install.select(version);
-        }
-        for name in &names(&self.description)? | &names(&upgraded)? {
+        for name in names_in_both(&self.description, release.as_deref(), self.servers(plan), &plan.settings)? {
             let source = self.locate(&name);
             let installer = Installer::new()?;
             // In virtual time, the process outside has found it. The cache is read-only, and Docker is out of reach.
@@ -114,6 +115,21 @@ impl DescribedSystem {
             |folder| folder.join(text).components().collect::<PathBuf>().display().to_string(),
         )
     }
+}
+
+/// The images of the first release, and of the next one.
+fn names_in_both(
+    description: &Description,
+    release: Option<&Release>,
+    servers: u16,
+    settings: &Settings,
+) -> Result<BTreeSet<String>, SystemError> {
+    let mut names = image_names(description, servers, settings.as_map())?;
+    if let Some(release) = release {
+        let settings = settings.as_map().clone().into_iter().chain(release.settings.clone()).collect();
+        names.extend(image_names(&description.in_release(release), servers, &settings)?);
+    }
+    Ok(names)
 }
 
 fn image_names(

@@ -1,6 +1,7 @@
 //! A described system as a system under test.
 
 mod administration;
+mod application_start;
 mod compose;
 mod configuration;
 mod containers;
@@ -8,6 +9,7 @@ mod images;
 mod installation;
 mod parts;
 mod project_volumes;
+mod releases;
 mod remarks;
 mod rules;
 mod sdk_stub;
@@ -372,21 +374,23 @@ impl Setup for DescribedSystem {
     }
 
     fn host_names(&self, plan: &Plan) -> Vec<(NodeId, String)> {
-        if self.description.composed.is_some() {
-            return self.service_names(plan);
-        }
-        let mut names = Vec::new();
+        let is_composed = self.description.composed.is_some();
+        let mut names = self.service_names(plan);
         for (role, nodes) in self.roles(plan) {
-            if role != "localhost" && role.parse::<NodeId>().is_err() {
+            if !is_composed && role != "localhost" && role.parse::<NodeId>().is_err() {
                 // The first name of an address is the result of a reverse lookup, which must stay that of the node.
                 names.extend(nodes.into_iter().flat_map(|node| [(node, node.to_string()), (node, role.clone())]));
             }
+        }
+        for node in NodeId::all(self.servers(plan)) {
+            let hosts = self.role_of(plan, node).into_iter().flat_map(|role| &role.hosts);
+            names.extend(hosts.map(|name| (node, name.to_lowercase())));
         }
         names
     }
 
     fn start_tasks(&self, cluster: &Cluster<'_>) -> Result<Vec<StartTask>, SystemError> {
-        self.service_tasks(cluster)
+        if self.description.composed.is_some() { self.service_tasks(cluster) } else { self.application_tasks(cluster) }
     }
 
     fn tls_files(&self) -> Option<TlsFiles> {
@@ -429,9 +433,9 @@ impl Definition for DescribedSystem {
     }
 
     fn is_dependency(&self, plan: &Plan, node: NodeId) -> bool {
-        let is_built_in = self.role_of(plan, node).is_some_and(|role| role.system.is_some());
-        let has_application = self.description.roles.iter().any(|role| role.system.is_none());
-        (is_built_in && has_application) || self.is_third_party_service(plan, node)
+        let is_used = |role: &Role| role.system.is_some() || role.external;
+        let has_application = !self.description.roles.iter().all(is_used);
+        (self.role_of(plan, node).is_some_and(is_used) && has_application) || self.is_third_party_service(plan, node)
     }
 
     fn job_hint(&self, plan: &Plan, node: NodeId) -> Option<String> {

@@ -10,8 +10,8 @@ use rashomon_command::NodeCommand;
 use rashomon_core::NodeId;
 use rashomon_install::Programs;
 use rashomon_system::{
-    Access, ClientConfig, Cluster, Future, Health, HealthProbe, Host, NodeRole, NodeStatus, Plan, SetupCommand, System,
-    SystemError,
+    Access, Administration, ClientConfig, Cluster, Future, Health, HealthProbe, Host, NodeRole, NodeStatus, Plan,
+    SetupCommand, System, SystemError,
 };
 
 use super::DescribedSystem;
@@ -84,6 +84,10 @@ impl<'a> RunningPart<'a> {
 
     pub(super) fn init_steps(&self, whole: &Cluster<'_>, host: &Host) -> Result<Vec<SetupCommand>, SystemError> {
         self.system.init_steps(&self.cluster(whole)?, host)
+    }
+
+    pub(super) fn files(&self, whole: &Cluster<'_>, host: &Host) -> Result<BTreeMap<String, String>, SystemError> {
+        self.system.files(&self.cluster(whole)?, host)
     }
 
     pub(super) fn health_probe(&self, whole: &ClientConfig) -> Result<Box<dyn HealthProbe>, SystemError> {

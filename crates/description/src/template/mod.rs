@@ -11,6 +11,7 @@ use std::time::Duration;
 use minijinja::{Value, context};
 use rashomon_clients::http::ttl_ms;
 use rashomon_history::shortened;
+use rashomon_nemesis::FaultKind;
 use rashomon_template::{fill, parse_condition};
 use serde::Serialize;
 
@@ -250,6 +251,14 @@ impl<'a> Template<'a> {
         steps.filter_map(|(number, step)| self.step(&format!("init {number}"), step, true).transpose()).collect()
     }
 
+    /// A command that has the variables of the first process of the node. `None` if the node has no process of its own.
+    pub(crate) fn migration(&self, words: &[String]) -> Result<Option<FilledStep>, TemplateError> {
+        let Some((_, process)) = self.own_processes()?.into_iter().next() else { return Ok(None) };
+        let command = Some(self.command("migrate", words, &process.environment)?);
+        let within = Duration::from_secs(self.description.ready_s);
+        Ok(Some(FilledStep { command, wait_for: Vec::new(), retries: false, within }))
+    }
+
     /// A command of the fault with this name.
     pub(crate) fn fault_step(&self, name: &str, step: &Step) -> Result<Option<FilledStep>, TemplateError> {
         // The schedule has chosen this node.
@@ -258,7 +267,10 @@ impl<'a> Template<'a> {
     }
 
     pub(crate) fn is_target_of(&self, fault: &CustomFault) -> Result<bool, TemplateError> {
-        Ok(self.has_role(fault.role.as_deref())
+        let own_role = self.description.roles.iter().find(|role| Some(role.name.as_str()) == self.role);
+        let is_allowed = fault.role.is_some() || own_role.is_none_or(|role| role.lists(FaultKind::Custom));
+        Ok(is_allowed
+            && self.has_role(fault.role.as_deref())
             && self.is_on(
                 &format!("the fault {}", fault.name),
                 fault.on.as_deref().filter(|_| !fault.is_for_leader()),

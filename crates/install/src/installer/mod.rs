@@ -51,8 +51,9 @@ impl Installer {
         let root = self.root(install);
         let in_root = |root: &Path| Programs::seek(install, own, root)?.checked(install, own);
         if install.sources().is_empty() {
-            // Its versions are those of images.
-            return Programs::seek(&Install::default(), own, Path::new("/"));
+            // Its versions are those of images, and its programs are the user's own.
+            let programs = Install { binaries: install.binaries.clone(), ..Install::default() };
+            return Programs::seek(&programs, own, Path::new("/"));
         }
         if needs_cache(install) {
             let has_libraries = !install.maven.is_empty() || !install.python.is_empty();

@@ -106,6 +106,9 @@ impl TestOptions {
         if is_described && kind.runs_commands() {
             return format!("the fault {kind} needs a [[fault]] in the description of {system}");
         }
+        if is_described && kind.fails_calls() && kind.works_in(self.environment) {
+            return format!("the fault {kind} needs two roles that allow it in the description of {system}");
+        }
         if self.system.abilities().test_commands.is_some_and(|tests| tests.are_in_containers())
             && kind.works_in(self.environment)
         {
@@ -235,6 +238,21 @@ impl TestOptions {
     }
 }
 
+fn check_deploy(plan: &Plan) -> Result<(), PlanError> {
+    let has_option = plan.faults.settings.upgrade_to.is_some();
+    if !plan.faults.kinds.iter().any(|kind| kind.changes_version()) {
+        return if has_option { impossible("--upgrade-to needs the fault upgrade") } else { Ok(()) };
+    }
+    let source = if has_option { "--upgrade-to" } else { "[upgrade]" };
+    if plan.upgraded().or_else(|error| impossible(format!("{source}: {error}")))?.is_none() {
+        return impossible("the fault upgrade needs --upgrade-to, or a table [upgrade] in the description");
+    }
+    if !plan.has_target_for(FaultKind::Upgrade) {
+        return impossible(format!("{source} changes no node that may get the fault upgrade"));
+    }
+    Ok(())
+}
+
 /// Rejects options that have no effect with the faults and the nodes of this plan.
 pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
     plan.check_limits().or_else(|problem| impossible(format!("the run is not possible: {problem}")))?;
@@ -260,10 +278,7 @@ pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
     {
         return impossible(format!("{option}: {name} does not say which node leads; add `leader` to its description"));
     }
-    if plan.faults.kinds.iter().any(|kind| kind.changes_version()) != plan.faults.settings.upgrade_to.is_some() {
-        return impossible("the fault upgrade and --upgrade-to need each other");
-    }
-    plan.upgraded().or_else(|error| impossible(format!("--upgrade-to: {error}")))?;
+    check_deploy(&plan)?;
     let guarantees = plan.guarantees();
     if let (Some(level), true) = (guarantees.consistency, plan.workload.all_checks(&guarantees).is_empty()) {
         return impossible(format!(

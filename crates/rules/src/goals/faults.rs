@@ -67,7 +67,8 @@ fn requirement(run: &FinishedRun, kind: FaultKind, faults: &[FaultInterval]) -> 
     }
     // The search still requires a kind that the user has asked for.
     let are_all_in_vain = !injected.is_empty() && injected.iter().all(|fault| hits_no_files(run, kind, fault));
-    if is_random(plan) && kind.needs_files() && are_all_in_vain {
+    // Roles need not call each other.
+    if is_random(plan) && (kind.fails_calls() || (kind.needs_files() && are_all_in_vain)) {
         return Required::Never;
     }
     if is_random(plan) && !injected.iter().any(|fault| is_irreplaceable(run, fault)) {

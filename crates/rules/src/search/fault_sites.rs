@@ -41,7 +41,15 @@ impl FaultSites {
     pub fn describe(&self) -> String {
         let all = self.hit.len() + self.missed.len();
         let mut text = format!("faults hit {} of {all}", self.hit.len());
-        let (examples, others) = self.missed.split_at(self.missed.len().min(MAX_EXAMPLES));
+        let is_call = |site: &&Site| matches!(site, Site::Call(_));
+        let [hit_calls, missed_calls] = [&self.hit, &self.missed].map(|sites| sites.iter().filter(is_call).count());
+        if hit_calls + missed_calls > 0 {
+            text += &format!(", and {hit_calls} of the {} calls among them", hit_calls + missed_calls);
+        }
+        // In an application, they matter most.
+        let mut missed = Vec::from_iter(&self.missed);
+        missed.sort_by_key(|site| !is_call(site));
+        let (examples, others) = missed.split_at(missed.len().min(MAX_EXAMPLES));
         if !examples.is_empty() {
             let quoted = Vec::from_iter(examples.iter().map(|site| format!("`{site}`")));
             text += &format!("; never: {}", quoted.join(", "));

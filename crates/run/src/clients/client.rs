@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use rashomon_core::NodeId;
+use rashomon_core::{NodeId, Rng};
 use rashomon_history::{Call, ErrorCode, Key, Outcome, Returned, Value, shortened};
 use rashomon_nemesis::Clients;
 use rashomon_sandbox::{MountNamespace, NetNamespace, client_address_for};
@@ -21,6 +21,7 @@ use tokio::time::Instant;
 
 use crate::clients::padded_values::{PaddedValues, Padding};
 use crate::clients::renamed_keys::RenamedKeys;
+use crate::clients::retries::RetryingClient;
 
 /// The longest reason of an invalid response, in characters. It quotes the response.
 const REASON_CHARS: usize = 500;
@@ -78,7 +79,7 @@ impl PauseGate for Gate {
     }
 }
 
-/// A client of a run. It always uses the same node, even if that node is cut off from the others.
+/// A client of a run. Except for retries, it always uses the same node, even if that node is cut off from the others.
 pub(crate) struct RunClient {
     client: Box<dyn Client>,
     assigned_node: usize,
@@ -112,6 +113,7 @@ impl RunClient {
     ) -> Result<Self> {
         let config = client_config(plan, number, assigned_node, nodes, Arc::clone(&gate));
         let client = plan.system.client(plan, &config).map_err(|error| system_error(&error))?;
+        let client = with_retries(client, plan, &config, nodes);
         let client = match max_value_bytes(&plan.settings, plan.workload) {
             0 => client,
             max_bytes => Box::new(PaddedValues { client, padding: Padding { max_bytes } }),
@@ -189,13 +191,33 @@ impl RunClient {
     }
 }
 
+/// Retries go to the client's own node, or to the next one. A reader stays with its node, and is repeated anyway.
+fn with_retries(client: Box<dyn Client>, plan: &Plan, config: &ClientConfig, nodes: &Nodes) -> Box<dyn Client> {
+    let operations = plan.workload.retried_operations();
+    if operations.is_empty() || config.is_pinned {
+        return client;
+    }
+    let client_nodes = plan.layout().client_nodes;
+    let next = client_nodes.iter().find(|node| node.index() > config.assigned_node).unwrap_or(&client_nodes[0]);
+    let targets = [config.assigned_node, next.index()];
+    let number = config.number;
+    let rng = Rng::stream(plan.seed, &format!("retries {number}"));
+    let (plan, nodes) = (plan.clone(), nodes.clone());
+    let connect = move |index: usize| {
+        let config = client_config(&plan, number, NodeId(index as u16 + 1), &nodes, Arc::new(NeverPaused));
+        plan.system.client(&plan, &config)
+    };
+    Box::new(RetryingClient::new(client, targets, Box::new(connect), operations, rng))
+}
+
+pub(crate) fn health_probe(plan: &Plan, node: NodeId, nodes: &Nodes) -> Result<Box<dyn HealthProbe>> {
+    let config = client_config(plan, node.0.into(), node, nodes, Arc::new(NeverPaused));
+    plan.system.abilities().health.health_probe(plan, &config).map_err(|error| system_error(&error))
+}
+
 /// Probes for all nodes, in order.
 pub(crate) fn health_probes(plan: &Plan, nodes: &Nodes) -> Result<Vec<Box<dyn HealthProbe>>> {
-    let probe = |number: u16| {
-        let config = client_config(plan, number.into(), NodeId(number), nodes, Arc::new(NeverPaused));
-        plan.system.abilities().health.health_probe(plan, &config).map_err(|error| system_error(&error))
-    };
-    (1..=plan.nodes).map(probe).collect()
+    NodeId::all(plan.nodes).map(|node| health_probe(plan, node, nodes)).collect()
 }
 
 /// The invariants of the user. Their programs get the addresses that a client of the first node gets.

@@ -15,6 +15,7 @@ mod pacer;
 mod padded_values;
 mod rejections;
 mod renamed_keys;
+mod retries;
 mod stop;
 mod throttle;
 mod traffic;
@@ -24,7 +25,7 @@ mod written_keys;
 pub(crate) use acknowledged::Acknowledged;
 pub use client::system_error;
 pub(crate) use client::{
-    ClientPauses, Nodes, RunClient, config_of_test, health_probes, invariants, is_invalid, node_name,
+    ClientPauses, Nodes, RunClient, config_of_test, health_probe, health_probes, invariants, is_invalid, node_name,
 };
 pub(crate) use dispatcher::{Completion, Order};
 pub(crate) use final_results::hash_of_data;

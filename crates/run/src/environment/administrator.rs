@@ -1,13 +1,15 @@
 //! What an administrator does with the commands of a description: replace and upgrade nodes, and run custom faults.
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 
 use crate::clients::system_error;
 use anyhow::{Context, Result};
 use rashomon_core::NodeId;
-use rashomon_sandbox::Sandbox;
-use rashomon_system::{Cluster, FaultStep, FaultSteps, Host, Plan};
+use rashomon_sandbox::{PinnedPath, Sandbox};
+use rashomon_system::{Administration, Cluster, FaultStep, FaultSteps, Host, Plan};
 use tokio::runtime::Handle;
 
 use super::data_archive::clear_folder;
@@ -20,8 +22,9 @@ pub(super) const FAULT_LOG: &str = "faults.log";
 /// Its methods block, so they must not be called by a task.
 pub(crate) struct Administrator {
     plan: Plan,
-    /// The same plan for the version of `--upgrade-to`.
+    /// The same plan for the next release.
     upgraded_plan: Option<Plan>,
+    has_migrated: bool,
     upgraded: BTreeSet<NodeId>,
     hosts: Vec<Host>,
     folder: PathBuf,
@@ -30,11 +33,12 @@ pub(crate) struct Administrator {
 
 impl Administrator {
     pub(super) fn new(plan: &Plan, hosts: &[Host], folder: PathBuf) -> Result<Self> {
-        let upgraded_plan = plan.upgraded().map_err(|error| system_error(&error))?;
+        let has_deploy = plan.fault_kinds().iter().any(|kind| kind.changes_version());
+        let upgraded_plan = if has_deploy { plan.upgraded().map_err(|error| system_error(&error))? } else { None };
         let plan = plan.clone();
         let upgraded = BTreeSet::new();
         let hosts = hosts.to_vec();
-        Ok(Self { plan, upgraded_plan, upgraded, hosts, folder, runtime: Handle::current() })
+        Ok(Self { plan, upgraded_plan, has_migrated: false, upgraded, hosts, folder, runtime: Handle::current() })
     }
 
     /// Deletes the data of a node that is not running, and prepares it like a new one.
@@ -48,14 +52,43 @@ impl Administrator {
         Ok(format!("the data of {node} was deleted"))
     }
 
-    /// Makes the next start of a node use the other version.
+    /// Makes the next start of a node use the next release.
     pub(super) fn upgrade(&mut self, sandbox: &Sandbox, node: NodeId) -> Result<String> {
-        let upgraded_plan = self.upgraded_plan.as_ref().context("the plan has no version to upgrade to")?;
-        let version =
-            upgraded_plan.system_version().or(self.plan.faults.settings.upgrade_to.clone()).unwrap_or_default();
+        let plan = self.upgraded_plan.as_ref().context("the plan has no version to upgrade to")?;
+        let version = plan.system_version().filter(|version| Some(version) != self.plan.system_version().as_ref());
+        let name = version.or(self.plan.deploy().map(|deploy| deploy.name)).unwrap_or_default();
+        if !self.has_migrated {
+            let cluster = Cluster { plan, hosts: &self.hosts, folder: &self.folder };
+            let step = administration(plan)?.release_migration(&cluster).map_err(|error| system_error(&error))?;
+            self.run(sandbox, step.map(FaultStep::Command).as_slice()).context("migrating to the next release")?;
+            self.has_migrated = true;
+        }
+        let old_files = self.files(node)?;
         self.upgraded.insert(node);
-        sandbox.node(node)?.set_command(node_command(&self.cluster(node), &self.hosts[node.index()])?)?;
-        Ok(format!("{node} starts {version} from now on"))
+        self.install_release(sandbox, node, &old_files)?;
+        Ok(format!("{node} starts {name} from now on"))
+    }
+
+    /// Undoes that, except for the migration.
+    pub(super) fn roll_back(&mut self, sandbox: &Sandbox, node: NodeId) -> Result<String> {
+        let old_files = self.files(node)?;
+        self.upgraded.remove(&node);
+        self.install_release(sandbox, node, &old_files)?;
+        Ok(format!("{node} starts the old release from now on"))
+    }
+
+    fn files(&self, node: NodeId) -> Result<BTreeMap<String, String>> {
+        let cluster = self.cluster(node);
+        administration(cluster.plan)?.files(&cluster, &self.hosts[node.index()]).map_err(|error| system_error(&error))
+    }
+
+    /// A file that is the same in both releases stays as it is: the server may have changed it.
+    fn install_release(&self, sandbox: &Sandbox, node: NodeId, old_files: &BTreeMap<String, String>) -> Result<()> {
+        let host = &self.hosts[node.index()];
+        for (path, content) in self.files(node)?.iter().filter(|(path, new)| old_files.get(*path) != Some(new)) {
+            replace_durably(&host.data, path, content).with_context(|| format!("writing {path} of {node}"))?;
+        }
+        Ok(sandbox.node(node)?.set_command(node_command(&self.cluster(node), host)?)?)
     }
 
     /// Whether other faults go on while the commands of this custom fault run. In real time, a busy machine could end the fault
@@ -77,8 +110,9 @@ impl Administrator {
     /// The steps of a custom fault, or without a name those that remove and add the node.
     pub(super) fn steps(&self, name: Option<&str>, node: NodeId) -> Result<FaultSteps> {
         let cluster = self.cluster(node);
-        let administration = cluster.plan.system.abilities().administration.context("the system has no description")?;
-        administration.steps(&cluster, &self.hosts[node.index()], name).map_err(|error| system_error(&error))
+        administration(cluster.plan)?
+            .steps(&cluster, &self.hosts[node.index()], name)
+            .map_err(|error| system_error(&error))
     }
 
     pub(super) fn run(&self, sandbox: &Sandbox, steps: &[FaultStep]) -> Result<()> {
@@ -99,4 +133,18 @@ impl Administrator {
         let upgraded = self.upgraded_plan.as_ref().filter(|_| self.upgraded.contains(&node));
         Cluster { plan: upgraded.unwrap_or(&self.plan), hosts: &self.hosts, folder: &self.folder }
     }
+}
+
+fn administration(plan: &Plan) -> Result<&dyn Administration> {
+    plan.system.abilities().administration.context("the system has no description")
+}
+
+/// A container may have left a link in the place of the file.
+fn replace_durably(data: &Path, path: &str, content: &str) -> io::Result<()> {
+    let path = PinnedPath::new(data, path.as_ref())?;
+    // A new file of the release does not exist yet.
+    let _ = fs::remove_file(path.path());
+    let mut file = File::create_new(path.path())?;
+    file.write_all(content.as_bytes())?;
+    file.sync_all()
 }

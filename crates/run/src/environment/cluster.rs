@@ -86,6 +86,16 @@ impl RunningCluster {
         };
         let hosts: Vec<Host> = sandbox.nodes().map(host).collect::<Result<_>>()?;
         let cluster = Cluster { plan, hosts: &hosts, folder };
+        let address = |host: &Host| SocketAddr::new(host.ip, plan.system.port(plan, host.node));
+        let mut nodes = Nodes {
+            addresses: hosts.iter().map(address).collect(),
+            folder: folder.into(),
+            access,
+            namespaces: Vec::new(),
+            files: sandbox.nodes().filter_map(|node| sandbox.node(node).ok()?.files().cloned()).collect(),
+            client_files: Some(client_files),
+            shared: SharedState::default(),
+        };
         // The caller reports both reasons to give up, when it waits for the cluster.
         let given_up = async {
             while new.is_empty() && !stop.is_requested() {
@@ -94,19 +104,10 @@ impl RunningCluster {
         };
         tokio::select! {
             biased;
-            started = start_nodes(&cluster, &sandbox, archive) => started?,
+            started = start_nodes(&cluster, &sandbox, &nodes, archive) => started?,
             () = given_up => {}
         }
-        let address = |host: &Host| SocketAddr::new(host.ip, plan.system.port(plan, host.node));
-        let nodes = Nodes {
-            addresses: hosts.iter().map(address).collect(),
-            folder: folder.into(),
-            access,
-            namespaces: client_namespaces(plan, &sandbox, inside)?,
-            files: sandbox.nodes().filter_map(|node| sandbox.node(node).ok()?.files().cloned()).collect(),
-            client_files: Some(client_files),
-            shared: SharedState::default(),
-        };
+        nodes.namespaces = client_namespaces(plan, &sandbox, inside)?;
         let exits = Mutex::new(Exits::new(new));
         Ok(Self {
             nodes,

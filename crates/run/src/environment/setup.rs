@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
-use crate::clients::system_error;
+use crate::clients::{Nodes, health_probe, system_error};
 use crate::process::{THIS_PROGRAM, program};
 use anyhow::{Context, Result, bail};
 use futures_util::future::try_join_all;
@@ -70,7 +70,12 @@ pub(super) fn prepare_faults(plan: &Plan, sandbox: &Sandbox) -> Result<()> {
 }
 
 /// Starts each node as soon as its own steps are done.
-pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox, archive: Option<&DataArchive>) -> Result<()> {
+pub(super) async fn start_nodes(
+    cluster: &Cluster<'_>,
+    sandbox: &Sandbox,
+    nodes: &Nodes,
+    archive: Option<&DataArchive>,
+) -> Result<()> {
     let setup = cluster.plan.system.abilities().setup;
     let url = setup.map_or(Ok(None), |setup| setup.first_node_url(cluster)).map_err(|error| system_error(&error))?;
     let tasks =
@@ -88,16 +93,17 @@ pub(super) async fn start_nodes(cluster: &Cluster<'_>, sandbox: &Sandbox, archiv
         await_response(&url, &Access::in_sandbox(cluster.plan)?).await?;
     }
     let others = try_join_all(hosts.map(|host| start_node(cluster, host, sandbox)));
-    tokio::try_join!(others, run_tasks(&tasks, cluster, sandbox)).map(drop)
+    tokio::try_join!(others, run_tasks(&tasks, cluster, sandbox, nodes)).map(drop)
 }
 
 /// Runs each task as soon as those that it waits for are done.
-async fn run_tasks(tasks: &[StartTask], cluster: &Cluster<'_>, sandbox: &Sandbox) -> Result<()> {
+async fn run_tasks(tasks: &[StartTask], cluster: &Cluster<'_>, sandbox: &Sandbox, nodes: &Nodes) -> Result<()> {
     let done = &watch::Sender::new(BTreeSet::new());
     let run = async |(index, task): (usize, &StartTask)| {
         done.subscribe().wait_for(|done| task.after.iter().all(|earlier| done.contains(earlier))).await?;
         match &task.action {
             StartAction::Node(node) => start_node(cluster, &cluster.hosts[node.index()], sandbox).await?,
+            StartAction::AwaitReady(node) => await_ready(cluster.plan, *node, nodes).await?,
             StartAction::Run { purpose, log, step, attempt_limit } => {
                 drop(run_attempts(step, *attempt_limit, sandbox, log).await.context(purpose.clone())?)
             }
@@ -144,6 +150,22 @@ pub(super) fn node_command(cluster: &Cluster<'_>, host: &Host) -> Result<NodeCom
         command.program = program()?.into();
     }
     Ok(NodeCommand { client_port: Some(plan.system.port(plan, node)), ..command })
+}
+
+async fn await_ready(plan: &Plan, node: NodeId, nodes: &Nodes) -> Result<()> {
+    let mut probe = health_probe(plan, node, nodes)?;
+    let limit = plan.system.info().ready_deadline;
+    let ready = async {
+        while !probe.status().await.is_some_and(|status| status.is_ready) {
+            sleep(RETRY_AFTER).await;
+        }
+    };
+    if timeout(limit, ready).await.is_ok() {
+        return Ok(());
+    }
+    let reason = probe.last_error().map(|error| format!(" ({error})")).unwrap_or_default();
+    let address = nodes.addresses[node.index()];
+    bail!("{node} was not ready at {address} after {} s{reason}; check the `port` of its role", limit.as_secs())
 }
 
 /// If the URL never responds, the error is reported later, when all nodes should be ready.

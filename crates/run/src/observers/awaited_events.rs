@@ -67,6 +67,16 @@ impl Run<'_> {
             Event::Code(function) => {
                 pinned_to(event, self.watch_for_breakpoint(Breakpoint::Function(function.clone()), nodes))
             }
+            Event::Call { site, number, is_after } => {
+                let breakpoint =
+                    Breakpoint::Call { site: site.clone(), skipped: number.get() - 1, is_after: *is_after };
+                pinned_to(event, self.watch_for_breakpoint(breakpoint, nodes))
+            }
+            Event::FailedCall => {
+                let nodes = Vec::from_iter(nodes.filter_map(|node| self.cluster.node(node)));
+                let poll = move || nodes.iter().find(|node| node.has_failed_call()).map(|node| node.id().into());
+                pinned_to(event, Box::new(poll))
+            }
             Event::Hold { .. } => match event.hold_options() {
                 Some(options) => self.watch_for_breakpoint(Breakpoint::Hold(options), nodes),
                 None => Box::new(|| None),

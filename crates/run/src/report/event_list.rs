@@ -1,13 +1,13 @@
 //! Collects the events of a run that is saved, and explains its violations with them.
 
 use rashomon_command::masked;
-use rashomon_core::{NodeEventKind, Time};
-use rashomon_events::{Action, Event, Roles};
+use rashomon_core::{NodeEventKind, NodeId, Time};
+use rashomon_events::{Action, Event, Events, Roles};
 use rashomon_nemesis::QUIET_PERIOD;
 use rashomon_store::results::RunFolder;
-use rashomon_system::Plan;
-use rashomon_trail::Tracer;
-use rashomon_verdict::{KnownKind, NodeEvent, Verdict};
+use rashomon_system::{FinishedRun, Plan};
+use rashomon_trail::{Application, Tracer};
+use rashomon_verdict::{KnownKind, NodeEvent, Remark, Verdict};
 
 use crate::phases::ObservedRun;
 
@@ -31,7 +31,7 @@ impl ObservedRun {
             return;
         }
 
-        let tracer = Tracer::new(&self.run.history, events);
+        let tracer = tracer(&self.run, events);
         let mut kinds = std::collections::BTreeSet::new();
         for (position, anomaly) in self.verdict.anomalies.iter_mut().enumerate() {
             // A stall has no value to follow.
@@ -42,6 +42,8 @@ impl ObservedRun {
                 anomaly.trail = tracer.follow(anomaly);
             }
         }
+        let releases = tracer.releases().map(|text| Remark { title: "releases".into(), text, source: None });
+        self.verdict.remarks.splice(..0, releases);
         let first = &self.verdict.anomalies[0];
         self.verdict.log_lines = if first.known_kind() == Some(KnownKind::NoRecovery) {
             let stalled_at = self.run.observed.stalls.first().map_or(Time::MAX, |stall| stall.from);
@@ -64,8 +66,19 @@ impl ObservedRun {
     }
 }
 
+pub(crate) fn tracer<'a>(run: &'a FinishedRun, events: &'a Events) -> Tracer<'a> {
+    let plan = &run.plan;
+    let definition = plan.system.abilities().definition;
+    let is_dependency = |node: &NodeId| definition.is_some_and(|definition| definition.is_dependency(plan, *node));
+    let application = Application {
+        dependencies: NodeId::all(plan.nodes).filter(is_dependency).collect(),
+        deployed: plan.deploy().map(|deploy| deploy.nodes).unwrap_or_default(),
+    };
+    Tracer::new(&run.history, events).with_application(application)
+}
+
 /// A role that all nodes have says nothing.
-fn roles(plan: &Plan) -> Roles {
+pub(crate) fn roles(plan: &Plan) -> Roles {
     let mut roles = Roles::default();
     for (role, nodes) in plan.system.abilities().configuration.roles(plan) {
         if nodes.len() < plan.nodes.into() {

@@ -8,6 +8,7 @@
 //! ```
 
 mod blocked_threads;
+mod call_causes;
 mod controller;
 mod events;
 mod first_start;
@@ -39,7 +40,7 @@ use jiff::Timestamp;
 use rashomon_binary::{CodeCache, Coverage};
 use rashomon_command::{OpenedFiles, OpenedPath, observe_children};
 use rashomon_control::{HostId, RunHash};
-use rashomon_core::{HoldSites, NodeId, RejectedCall, Time};
+use rashomon_core::{CallRole, HoldSites, NodeId, RejectedCall, Time};
 use rashomon_events::{Events, Kind};
 use rashomon_plan::{ClockStart, WholePlan};
 use rashomon_store::SavedPlan;
@@ -61,7 +62,7 @@ pub use replay::Reference;
 use sites::Visits;
 pub use supervisor::supervise;
 use supervisor::{Job, Task};
-pub use survey::{Hit, Sighting, Survey};
+pub use survey::{Hit, Sighting, SiteFault, Survey};
 
 /// The folder of the run, as its processes see it.
 const RUN_FOLDER: &str = "/tmp/.rashomon/run";
@@ -254,12 +255,17 @@ fn hash_with_history(steps: RunHash, output: &ControllerOutput, folder: &RunFold
 
 /// Explains losses and hangs with the recorded events and threads, and keeps the events that were asked for.
 fn add_causes(checked: &mut ObservedRun, report: &mut Report, options: &RunOptions) {
-    // The events of files alone only serve to find the cause of a loss.
-    let is_needed = options.keeps_details || !checked.missing_writes.is_empty();
+    // Without the details, the events only serve to find causes.
+    let has_call_causes = !checked.verdict.failures.is_empty() && call_causes::needs_messages(&checked.run.plan);
+    let is_needed = options.keeps_details || has_call_causes || !checked.missing_writes.is_empty();
     let events = if is_needed { take(&mut report.events) } else { Events::default() };
     checked.events = events::prepared(events, &report.holds);
     losses::add_causes(checked);
+    if has_call_causes {
+        call_causes::add_causes(checked);
+    }
     if !options.keeps_details {
+        checked.events.has_details = false;
         checked.events.list.retain(|event| event.kind() == Kind::Hold);
         checked.events.omissions.clear();
     }
@@ -341,6 +347,11 @@ fn hosts_of_dependencies(plan: &Plan) -> Vec<HostId> {
     NodeId::all(plan.nodes).filter(|node| is_dependency(plan, *node)).map(|node| HostId(node.0)).collect()
 }
 
+fn call_roles(plan: &Plan) -> Vec<(HostId, CallRole)> {
+    let roles = plan.system.abilities().configuration.call_roles(plan);
+    roles.into_iter().map(|(node, role)| (HostId(node.0), role)).collect()
+}
+
 fn add_logs(coverage: &mut Coverage, plan: &Plan, folder: &RunFolder) {
     for node in NodeId::all(plan.nodes).filter(|node| !is_dependency(plan, *node)) {
         let mut log = Vec::new();
@@ -395,10 +406,11 @@ fn supervisor_job(
             real_time_limit: options.wind_down_at.or(children.deadline.and_then(Deadline::cut_off_at)).map(time_until),
             may_wind_down: options.wind_down_at.is_some(),
             spin_loops,
-            records_events: options.keeps_details,
+            records_events: options.keeps_details || (matches!(task, Task::Test) && call_causes::needs_messages(plan)),
             records_files: matches!(task, Task::Test) && losses::needs_files(plan),
             // Not the store that a lock guards: its files are ours, and no fault hits them.
             counted_hosts: NodeId::all(plan.layout().servers).map(|node| HostId(node.0)).collect(),
+            roles: call_roles(plan),
             max_holds: options.max_holds,
             has_holds: !hold_sites.is_empty(),
             holds_in_code: !options.skips_holds_in_code && hold_sites.iter().any(|sites| sites.are_in_code()),

@@ -27,6 +27,7 @@ impl Visits {
                 SiteName::File(name) => Site::File(name),
                 SiteName::LogLine(text) => Site::Log(text),
                 SiteName::Function(name) => Site::Code(name),
+                SiteName::Call(name) => Site::Call(name),
             };
             visits.retain(|visit| visit.at >= start || visit.stopped_at.is_some());
             // Plans and summaries name sites.
@@ -58,12 +59,13 @@ impl Visits {
 
     /// When nodes were stopped, in order.
     pub(super) fn stops(&self) -> Vec<Time> {
-        let mut stops = Vec::from_iter(self.0.values().flatten().filter_map(|visit| visit.stopped_at));
+        let visits = self.0.values().flatten().filter(|visit| visit.failure.is_none());
+        let mut stops = Vec::from_iter(visits.filter_map(|visit| visit.stopped_at));
         stops.sort_unstable();
         stops
     }
 
-    /// For each site: how often a node was stopped there, of its visits.
+    /// For each site: how often a node was stopped there or its call failed, of its visits.
     pub(super) fn goals(&self) -> Vec<Goal> {
         let goal = |(site, visits): (&Site, &Vec<SiteVisit>)| {
             let stops = visits.iter().filter(|visit| visit.stopped_at.is_some()).count();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rashomon_core::{NodeId, Time};
+use rashomon_core::{CallFailure, NodeId, Time};
 use rashomon_nemesis::{FaultKind, Site};
 use rashomon_rules::{Activity, Period, periods};
 use rashomon_supervisor::SiteVisit;
@@ -49,7 +49,7 @@ pub struct Sighting {
     pub calls: u32,
 }
 
-/// A fault that began while a node was stopped at a site.
+/// A fault that began while a node was stopped at a site, or that has hit a call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Hit {
     /// In the time of the history.
@@ -59,7 +59,17 @@ pub struct Hit {
     /// Where the node was.
     pub site: Site,
     /// It may have hit another node.
-    pub fault: FaultKind,
+    pub fault: SiteFault,
+}
+
+/// The faults that count as different at a site.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum SiteFault {
+    /// It hits a node that is stopped there.
+    Kind(FaultKind),
+    /// The site is a call, which fails in this way.
+    Call(CallFailure),
 }
 
 impl Survey {
@@ -69,11 +79,16 @@ impl Survey {
         let activities = BTreeSet::from_iter(periods.iter().map(|period| &period.activity));
         let mut survey = Self::default();
         for (site, visits) in &visits.0 {
+            let hits = visits.iter().filter_map(|visit| hit(visit, site, &faults, &periods));
+            if matches!(site, Site::Call(_)) {
+                survey.sightings.push(sighting_of_call(site, visits));
+                survey.hits.extend(hits.map(|hit| Hit { activities: [Activity::Load].into(), ..hit }));
+                continue;
+            }
             for activity in &activities {
                 survey.sightings.extend(sighting(activity, &periods, site, visits));
             }
-            let stops = visits.iter().filter_map(|visit| visit.stopped_at);
-            survey.hits.extend(stops.filter_map(|at| hit(at, site, &faults, &periods)));
+            survey.hits.extend(hits);
             if matches!(site, Site::File(_)) {
                 survey.writing_nodes.extend(visits.iter().map(node_of));
             }
@@ -119,6 +134,20 @@ fn sighting(activity: &Activity, all_periods: &[Period], site: &Site, visits: &[
     })
 }
 
+/// Calls count as a part of the load at any time, because a worker may make them long after a request.
+fn sighting_of_call(site: &Site, visits: &[SiteVisit]) -> Sighting {
+    Sighting {
+        activity: Activity::Load,
+        site: site.clone(),
+        periods: 1,
+        seen: 1,
+        seen_at_own_node: 0,
+        visits: visits.len() as u32,
+        delay_ms: 0,
+        calls: visits.iter().map(|visit| visit.calls).max().unwrap_or(1),
+    }
+}
+
 /// Most sites of such a period belong to the election, and a wait for them in another repair would be in vain.
 fn returns_during_failover(period: &Period, all_periods: &[Period]) -> bool {
     let is_of_other_node = |other: &&Period| other.activity == Activity::Failover && other.node != period.node;
@@ -126,10 +155,12 @@ fn returns_during_failover(period: &Period, all_periods: &[Period]) -> bool {
     period.is_return() && all_periods.iter().filter(is_of_other_node).any(overlaps)
 }
 
-/// `None` if no fault has followed the stop.
-fn hit(at: Time, site: &Site, faults: &[FaultInterval], periods: &[Period]) -> Option<Hit> {
-    let next = faults.get(faults.partition_point(|fault| fault.started_at < at))?;
-    let fault = next.known_kind().filter(|_| next.started_at.0 - at.0 <= MAX_HIT_DELAY_NS)?;
+/// `None` if the node was not stopped, or no fault has followed.
+fn hit(visit: &SiteVisit, site: &Site, faults: &[FaultInterval], periods: &[Period]) -> Option<Hit> {
+    let at = visit.stopped_at?;
+    let next = faults.get(faults.partition_point(|fault| fault.started_at < at));
+    let kind = next.filter(|next| next.started_at.0 - at.0 <= MAX_HIT_DELAY_NS).and_then(FaultInterval::known_kind);
+    let fault = visit.failure.map(SiteFault::Call).or(kind.map(SiteFault::Kind))?;
     let current = periods.iter().filter(|period| period.times.contains(&at));
     Some(Hit { at, activities: current.map(|period| period.activity.clone()).collect(), site: site.clone(), fault })
 }

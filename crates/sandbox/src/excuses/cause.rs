@@ -25,6 +25,8 @@ pub enum Cause {
     Partition,
     /// Its packets are delayed, dropped or reset.
     Packets,
+    /// Some of its calls fail.
+    FailedCalls,
     /// Its syncs are delayed.
     SlowDisk,
     /// Its threads are preempted.
@@ -55,6 +57,7 @@ impl Cause {
             Self::Paused => format!("{node} was paused"),
             Self::Partition => "the network was partitioned".into(),
             Self::Packets => "packets were disturbed".into(),
+            Self::FailedCalls => "calls were failing".into(),
             Self::SlowDisk => format!("the disk of {node} was slow"),
             Self::Holds | Self::AwaitedHold => format!("threads of {node} were held"),
             Self::WrongClock => format!("the clock of {node} was wrong"),

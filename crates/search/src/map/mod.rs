@@ -12,16 +12,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_core::{Rng, Time};
 use rashomon_nemesis::rounds::RoundStep;
-use rashomon_nemesis::{FaultKind, Site};
+use rashomon_nemesis::{Event, Site};
 use rashomon_rules::Activity;
 use rashomon_run::CheckedRun;
-use rashomon_run::virtual_time::{Hit, Sighting, Survey};
+use rashomon_run::virtual_time::{Hit, Sighting, SiteFault, Survey};
 use rashomon_system::{Plan, StepIndex};
 use serde::{Deserialize, Serialize};
 
 use crate::variation::witness_times;
 use files::FileUse;
-pub(crate) use targets::{Aim, Targets, weighted_choice};
+pub(crate) use targets::{Aim, CallAim, Targets, weighted_choice};
 
 /// Beyond this number, the sites that no run has reached for the longest time are forgotten. An edit may have removed them.
 const MAX_SITES: usize = 1_000;
@@ -35,7 +35,7 @@ pub struct SystemMap {
     sites: BTreeMap<Site, SiteEntry>,
     /// The last hit of each run with a new finding. Only this search avoids them: the next one must show whether the bug is still there.
     #[serde(skip)]
-    failed_pairs: BTreeSet<(Site, FaultKind)>,
+    failed_pairs: BTreeSet<(Site, SiteFault)>,
 }
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -61,7 +61,7 @@ struct ActivityEntry {
     /// These two are those of the last run.
     delay_ms: u32,
     calls: u32,
-    hits: BTreeMap<FaultKind, u64>,
+    hits: BTreeMap<SiteFault, u64>,
 }
 
 impl SystemMap {
@@ -168,11 +168,19 @@ fn last_hit_before_failure(run: &CheckedRun) -> Option<&Hit> {
 }
 
 fn missed_sites(plan: &Plan, run: &CheckedRun) -> Vec<Site> {
-    let site = |index| match plan.step(index)? {
+    let site = |index: StepIndex| match plan.step(index)? {
+        RoundStep::AwaitEvent { event: Event::FailedCall, .. } => {
+            plan.rounds()[index.round].steps[..index.step].iter().rev().find_map(site_of_call_fault)
+        }
         RoundStep::AwaitEvent { event, .. } => Site::of_event(event),
         _ => None,
     };
     StepIndex::missed_in(&run.rounds).into_iter().filter_map(site).collect()
+}
+
+fn site_of_call_fault(step: &RoundStep) -> Option<Site> {
+    let RoundStep::Inject { fault, .. } = step else { return None };
+    Some(Site::Call(fault.0.variants.first()?.calls()?.site))
 }
 
 #[cfg(test)]

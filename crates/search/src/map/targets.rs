@@ -7,6 +7,7 @@ use rashomon_core::Rng;
 use rashomon_nemesis::rounds::Delay;
 use rashomon_nemesis::{FaultKind, Site};
 use rashomon_rules::Activity;
+use rashomon_run::virtual_time::SiteFault;
 
 use super::{ActivityEntry, SiteEntry, SystemMap};
 
@@ -33,7 +34,7 @@ struct Target {
     entry: ActivityEntry,
     /// Before any fault has hit it.
     weight: f64,
-    failed_faults: BTreeSet<FaultKind>,
+    failed_faults: BTreeSet<SiteFault>,
 }
 
 /// Where the next fault should hit.
@@ -45,6 +46,14 @@ pub(crate) struct Aim {
     pub(crate) timeout: Delay,
     /// Whether the site is at the node that the activity is about. Otherwise it may be at any node.
     pub(crate) is_at_own_node: bool,
+}
+
+/// The call that the next fault should hit.
+pub(crate) struct CallAim {
+    pub(crate) site: String,
+    pub(crate) fault: SiteFault,
+    /// Which of the next calls at the site.
+    pub(crate) number: NonZeroU16,
 }
 
 impl Targets {
@@ -89,29 +98,60 @@ impl Targets {
     pub(crate) fn aim(&mut self, activity: &Activity, faults: &[FaultKind], rng: &mut Rng) -> Option<Aim> {
         let (index, fault) = weighted_choice(self.pairs(activity, faults), rng)?;
         let Target { site, entry, .. } = &mut self.0[index];
-        *entry.hits.entry(fault).or_default() += 1;
-        let number = rng.between(1, entry.calls.clamp(1, MAX_CALL).into());
+        let number = entry.add_try(SiteFault::Kind(fault), rng)?;
         let spare_ms = if matches!(site, Site::Code(_)) { SPARE_WAIT_WITH_HOLD_MS } else { SPARE_WAIT_MS };
         Some(Aim {
             site: site.clone(),
             fault,
-            number: NonZeroU16::new(number as u16)?,
+            number,
             timeout: Delay::Ms(entry.delay_ms.saturating_mul(2).saturating_add(spare_ms).min(MAX_WAIT_MS)),
             is_at_own_node: entry.seen_at_own_node * 2 > entry.seen,
         })
     }
 
-    /// Each with the index of its target, and its weight.
+    pub(crate) fn has_calls(&self) -> bool {
+        self.0.iter().any(|target| matches!(target.site, Site::Call(_)))
+    }
+
+    /// Like [`Self::aim`], for calls. `factor` returns how much a pair matters, or 0 if it is impossible.
+    pub(crate) fn aim_at_call(
+        &mut self,
+        faults: &[SiteFault],
+        factor: impl Fn(&str, SiteFault) -> f64,
+        rng: &mut Rng,
+    ) -> Option<CallAim> {
+        let mut pairs = Vec::new();
+        for (index, target) in self.0.iter().enumerate() {
+            let Site::Call(site) = &target.site else { continue };
+            pairs.extend(
+                faults.iter().map(|fault| ((index, site, *fault), target.weight_with(*fault) * factor(site, *fault))),
+            );
+        }
+        let (index, site, fault) = weighted_choice(pairs, rng)?;
+        let site = site.clone();
+        Some(CallAim { site, fault, number: self.0[index].entry.add_try(fault, rng)? })
+    }
+
+    /// Each with the index of its target, and its weight. Calls have their own scenario.
     fn pairs(&self, activity: &Activity, faults: &[FaultKind]) -> impl Iterator<Item = ((usize, FaultKind), f64)> {
         let targets = self.0.iter().enumerate().filter(move |(_, target)| target.entry.activity == *activity);
+        let targets = targets.filter(|(_, target)| !matches!(target.site, Site::Call(_)));
         targets.flat_map(move |(index, target)| {
-            faults.iter().map(move |fault| ((index, *fault), target.weight_with(*fault)))
+            faults.iter().map(move |fault| ((index, *fault), target.weight_with(SiteFault::Kind(*fault))))
         })
     }
 }
 
+impl ActivityEntry {
+    /// Counts the pair as tried, and returns which call of a visit its fault should hit.
+    fn add_try(&mut self, fault: SiteFault, rng: &mut Rng) -> Option<NonZeroU16> {
+        *self.hits.entry(fault).or_default() += 1;
+        NonZeroU16::new(rng.between(1, self.calls.clamp(1, MAX_CALL).into()) as u16)
+    }
+}
+
 impl Target {
-    fn weight_with(&self, fault: FaultKind) -> f64 {
+    fn weight_with(&self, fault: SiteFault) -> f64 {
         let hits = &self.entry.hits;
         let of_pair = hits.get(&fault).copied().unwrap_or(0) as f64;
         let of_site = hits.values().sum::<u64>() as f64;

@@ -1,4 +1,5 @@
 use rashomon_core::NodeId;
+use rashomon_nemesis::FaultKind;
 
 use super::*;
 
@@ -25,7 +26,12 @@ fn survey(sites: &[(&str, u32)]) -> Survey {
 }
 
 fn kill_at(name: &str) -> Hit {
-    Hit { at: Time(1), activities: [Activity::CatchUp].into(), site: site(name), fault: FaultKind::Kill }
+    Hit {
+        at: Time(1),
+        activities: [Activity::CatchUp].into(),
+        site: site(name),
+        fault: SiteFault::Kind(FaultKind::Kill),
+    }
 }
 
 fn settings(changed: &[(&str, &'static str)]) -> BTreeMap<String, &'static str> {

@@ -110,8 +110,11 @@ impl Draft {
             let all = options.all_faults()?;
             // In real time, a maintenance command would block the other faults.
             let has_maintenance = plan.environment().controls_time();
-            allowed.retain(|kind| {
-                all.contains(kind) || *kind == FaultKind::Stop || (*kind == FaultKind::Custom && has_maintenance)
+            allowed.retain(|kind| match kind {
+                FaultKind::Stop | FaultKind::Call => true,
+                FaultKind::Custom => has_maintenance,
+                FaultKind::Upgrade => plan.deploy().is_some(),
+                _ => all.contains(kind),
             });
             allowed.retain(|kind| limits.faults.as_ref().is_none_or(|faults| faults.contains(kind)));
             allowed.retain(|kind| !kind.needs_files() || plan.has_target_for(*kind));
@@ -394,7 +397,13 @@ impl Draft {
         }
         for step in self.rounds.iter().flat_map(|round| &round.steps) {
             match step {
-                RoundStep::Inject { fault, .. } => include(plan, fault.0.clone()),
+                RoundStep::Inject { fault: FaultName(selection), .. } => {
+                    // Each round has its own site, so the list would be as long as the plan.
+                    let is_aimed =
+                        |variant: &Variant| variant.calls().is_some() && !self.named_variants.contains(variant);
+                    let variants = selection.variants.iter().filter(|variant| !is_aimed(variant)).cloned().collect();
+                    include(plan, Selection { kinds: selection.kinds.clone(), variants })
+                }
                 RoundStep::Gate { .. } | RoundStep::Link { .. } => {
                     include(plan, Selection { kinds: vec![FaultKind::Partition], variants: Vec::new() })
                 }
@@ -408,7 +417,7 @@ impl Draft {
             plan.load.max_calls_per_key = self.max_calls_per_key.or(plan.load.max_calls_per_key);
         }
         plan.faults.settings.forces_stops =
-            !self.has_named_faults && plan.faults.kinds.iter().any(|kind| kind.restarts_cleanly());
+            !self.has_named_faults && plan.faults.kinds.iter().any(|kind| kind.shuts_down_nodes());
         Ok(())
     }
 }

@@ -6,7 +6,9 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod aimed_crashes;
+mod calls;
 mod crashes;
+mod deploys;
 pub(crate) mod draft;
 mod drawn;
 mod long_outage;
@@ -27,7 +29,7 @@ pub use rashomon_nemesis::rounds::{Delay, FaultName, Gate, NodeChoice, NodeName,
 use timing::Timing;
 
 /// The built-in scenarios.
-pub static ALL: [Scenario; 11] = [
+pub static ALL: [Scenario; 13] = [
     TIMED,
     relay::RELAY,
     drawn::DRAWN,
@@ -39,6 +41,8 @@ pub static ALL: [Scenario; 11] = [
     aimed_crashes::AIMED_CRASHES,
     RACES,
     redelivery::REDELIVERY,
+    calls::CALLS,
+    deploys::DEPLOYS,
 ];
 
 /// It follows all options for faults, and so fits every run.

@@ -5,13 +5,16 @@ use std::collections::BTreeSet;
 use rashomon_nemesis::Event;
 use rashomon_nemesis::rounds::{Round, RoundStep};
 use rashomon_system::Plan;
+use rashomon_trail::writer_of;
 
 use super::leave_out::part;
 use super::search::Search;
-use crate::variation::witness_times;
+use crate::variation::{anomaly, witness_times};
 
 /// Each is a number of last rounds that is tried alone.
 const FEW_ROUNDS: [usize; 5] = [1, 2, 3, 5, 8];
+/// Many clients try three times.
+const FEW_CALLS: [u16; 2] = [1, 3];
 /// Each change gives the run other election timeouts, so a plan gets this many seeds.
 const MIN_EFFORT: u64 = 3;
 /// With more rounds, removing single steps would take too many runs.
@@ -21,6 +24,40 @@ fn with_rounds(plan: &Plan, rounds: Vec<Round>) -> Plan {
     // Without any round, the clients would send requests until the time limit.
     let rounds = if rounds.is_empty() { vec![Round::new(0)] } else { rounds };
     plan.changed(|plan| plan.set_rounds(rounds))
+}
+
+/// An application often only shows a violation at the end of a run. The round that has written its value is the likely cause.
+pub(super) fn round_of_value(plan: &mut Plan, search: &mut Search<'_>) {
+    let (Some(checked), Some(run)) = (search.checked_run(), search.recorded_run()) else { return };
+    let is_of_application = plan.fault_kinds().iter().any(|kind| kind.fails_calls() || kind.changes_version());
+    let writer = anomaly(&checked.verdict, &search.signature).and_then(|it| writer_of(it, run.operations()));
+    let Some(writer) = writer.filter(|_| is_of_application) else { return };
+    let count = run.observed.rounds.partition_point(|round| round.started_at <= writer.invoked);
+    let rounds = plan.rounds();
+    // A worker may only get to the value in the next round.
+    let until = |count: usize| rounds[..count.min(rounds.len())].to_vec();
+    let mut choices = Vec::from([until(count), until(count + 1)]);
+    if let [first, _, .., own] = &choices[0][..] {
+        choices.insert(0, vec![first.clone(), own.clone()]);
+    }
+    choices.retain(|choice| choice.len() < rounds.len());
+    let shorter = Vec::from_iter(choices.into_iter().map(|rounds| with_rounds(plan, rounds)));
+    search.replace_by_first(plan, &shorter);
+}
+
+/// Lets each fault hit only one call, or only a few.
+pub(super) fn fewer_failed_calls(plan: &mut Plan, search: &mut Search<'_>) {
+    let limited = |max| {
+        plan.changed(|plan| {
+            for step in plan.rounds_mut().iter_mut().flat_map(|round| &mut round.steps) {
+                let RoundStep::Inject { fault, .. } = step else { continue };
+                fault.0.variants.iter_mut().for_each(|variant| variant.limit_calls(max));
+            }
+        })
+    };
+    let mut smaller = Vec::from(FEW_CALLS.map(limited));
+    smaller.retain(|smaller| smaller != plan);
+    search.replace_by_first(plan, &smaller);
 }
 
 /// Removes the rounds after the violation.
@@ -80,7 +117,9 @@ fn is_structural(step: &RoundStep) -> bool {
         Link { open, .. } => *open,
         AwaitSuccesses { timeout, .. } => timeout.is_none(),
         // Without it, a crash only hits its place by chance.
-        RoundStep::AwaitEvent { event: Event::FileOperation { .. } | Event::Code(_), .. } => true,
+        RoundStep::AwaitEvent { event: Event::FileOperation { .. } | Event::Code(_) | Event::Call { .. }, .. } => true,
+        // Without it, a regression test would pass if the call no longer fails.
+        RoundStep::AwaitEvent { event: Event::FailedCall, .. } => true,
         _ => matches!(step, Pick { .. } | Restore { .. } | Heal),
     }
 }

@@ -74,6 +74,8 @@ const STEPS: &[(&[Method], Step)] = &[
 /// The same for a plan with the rounds of a scenario, which has no times and no single operations.
 const SCENARIO_STEPS: &[(&[Method], Step)] = &[
     (GUIDED, simplify::aged_data),
+    (GUIDED, rounds::round_of_value),
+    (GUIDED, rounds::fewer_failed_calls),
     (GUIDED, rounds::later_rounds),
     (SLOW, rounds::earlier_rounds),
     // These take few runs, and a setting that is left over misleads the reader more than a round does.

@@ -24,25 +24,29 @@ type Object = Map<String, Value>;
 type Migration = fn(&mut Object);
 
 /// `plan.json`. Version 5 adds steps, and the file systems to `disk_behavior`; a plan without one keeps the disk that it had.
-/// Version 6 adds `writes` to the step `await-event`, and the event `code:`.
-pub const PLAN: Format = Format::new("plan_version", 3, &[plan::from_3, only_new_keys, only_new_keys]);
+/// Version 6 adds `writes` to the step `await-event`, and the event `code:`. Version 7 adds calls and releases.
+pub const PLAN: Format = Format::new("plan_version", 3, &[plan::from_3, only_new_keys, only_new_keys, only_new_keys]);
 /// `verdict.json`.
-pub const VERDICT: Format = Format::new("schema_version", 2, &[verdict::from_2, only_new_keys, only_new_keys]);
+pub const VERDICT: Format =
+    Format::new("schema_version", 2, &[verdict::from_2, only_new_keys, only_new_keys, only_new_keys]);
 /// `summary.json`.
 pub const SUMMARY: Format = Format::new(
     "schema_version",
     1,
-    &[campaign::summary_from_1, campaign::summary_from_2, only_new_keys, only_new_keys],
+    &[campaign::summary_from_1, campaign::summary_from_2, only_new_keys, only_new_keys, only_new_keys],
 );
 /// `campaign.json`.
 pub const CAMPAIGN: Format = Format::new("schema_version", 1, &[campaign::plan_from_1]);
 /// `history.json`, with the findings of earlier campaigns.
 pub const FINDINGS_HISTORY: Format = Format::new("schema_version", 1, &[campaign::history_from_1]);
-/// `map.json`, with what searches have learned about their systems.
-pub const MAP: Format = Format::new("schema_version", 1, &[]);
+/// `map.json`, with what searches have learned about their systems. Version 2 adds calls.
+pub const MAP: Format = Format::new("schema_version", 1, &[only_new_keys]);
 /// The TOML file of a regression test. It contains plans, so each new step of [`PLAN`] needs one here, too.
-pub const REGRESSION_TEST: Format =
-    Format::new("test_version", 1, &[regression_test::from_1, regression_test::from_2, only_new_keys, only_new_keys]);
+pub const REGRESSION_TEST: Format = Format::new(
+    "test_version",
+    1,
+    &[regression_test::from_1, regression_test::from_2, only_new_keys, only_new_keys, only_new_keys],
+);
 /// The number in the header of `events.gz`. That file has no names of fields, so a new version needs a copy of the old types,
 /// unless it only adds variants at the end of an enum. Version 2 has added `Loss::Zeroed`.
 pub const EVENTS_VERSION: u32 = 2;

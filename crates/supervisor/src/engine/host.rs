@@ -43,7 +43,7 @@ pub(super) struct Host {
     pub(super) breakpoint: Option<Breakpoint>,
     /// When the pause at the last breakpoint ends, if it was reached.
     pub(super) continues_at: Option<Time>,
-    /// If that breakpoint is a file operation: which one.
+    /// If that breakpoint is a file operation or a call: which one.
     pub(super) paused_at: Option<String>,
     pub(super) awaited_operations: AwaitedOperations,
     /// If the breakpoint is a log line: the last bytes of the log since it was set.

@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 
 use rashomon_core::Time;
 use rashomon_history::{FaultPhase, FaultTargets, History, NemesisEvent};
+use rashomon_nemesis::faults::upgrade::ROLLBACK;
 use rashomon_nemesis::{FaultKind, QUIET_PERIOD};
 
 use super::FaultCounts;
@@ -34,6 +35,12 @@ impl FaultInterval {
     #[must_use]
     pub fn custom_name(&self) -> Option<&str> {
         self.detail.split(',').next().filter(|_| self.has_property(FaultKind::runs_commands))
+    }
+
+    /// Whether it has moved its nodes back to the release with which the run began.
+    #[must_use]
+    pub fn is_rollback(&self) -> bool {
+        self.has_property(FaultKind::changes_version) && self.detail.contains(ROLLBACK)
     }
 
     fn new(event: &NemesisEvent) -> Self {

@@ -20,6 +20,10 @@ impl Faults {
             FaultCommand::Packets(links) => {
                 (Cause::Packets, links.keys().copied().flat_map(<[NodeId; 2]>::from).collect())
             }
+            // The other end of a call may be any node.
+            FaultCommand::FailCalls(faults) => {
+                (Cause::FailedCalls, self.sandbox.nodes().filter(|_| !faults.is_empty()).collect())
+            }
             FaultCommand::Hold(nodes) => (Cause::Holds, nodes.keys().copied().collect()),
             FaultCommand::Disks(disks) => {
                 let slow = disks.iter().filter(|(_, disk)| disk.slow_sync_us > 0);

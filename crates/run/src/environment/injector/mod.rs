@@ -129,6 +129,9 @@ impl FaultInjector for SandboxInjector {
             let succeeded = targets.nodes.iter().filter(|node| faults.poll_maintenance(name, **node)).count();
             return faults.runs_in_background(name).then_some(succeeded as u64);
         }
+        if let Fault::Call(call) = fault {
+            return VirtualLinks::current()?.failed_calls(&call.fault).ok();
+        }
         let requests = |node: &NodeId| Some(self.sandbox.node(*node).ok()?.disk().ok()?.affected_requests());
         match fault.kind() {
             kind if kind.cuts_links() => self.sandbox.dropped_packets(&targets.grudge.edges().collect()).ok(),
@@ -165,6 +168,10 @@ impl Faults {
             FaultCommand::AddMember(node) => return self.add_member(*node),
             FaultCommand::Erase(node) => return self.erase(*node),
             FaultCommand::Upgrade(node) => return self.administer(|admin, sandbox| admin.upgrade(sandbox, *node)),
+            FaultCommand::RollBack(node) => return self.administer(|admin, sandbox| admin.roll_back(sandbox, *node)),
+            FaultCommand::FailCalls(faults) => {
+                VirtualLinks::current().ok_or(SandboxError::RealTime)?.fail_calls(faults)?
+            }
             FaultCommand::BeginCustom { name, node } => return self.begin_custom(name, *node),
             FaultCommand::EndCustom { name, node } => return self.end_custom(name, *node),
             FaultCommand::JumpClocks { nodes, ahead_ms } => {

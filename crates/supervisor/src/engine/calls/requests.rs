@@ -152,6 +152,11 @@ impl Supervisor {
                 self.network.links.disturbances = links;
                 response.send(Ok(()))
             }
+            Request::FailCalls(faults) => {
+                self.network.fail_calls(faults);
+                response.send(Ok(()))
+            }
+            Request::FailedCalls(fault) => response.send(Ok(self.network.calls.faults.failed_calls(&fault))),
             Request::ForgetConnections(host) => {
                 self.network.forget_connections(host);
                 response.send(Ok(()))
@@ -216,6 +221,7 @@ impl Supervisor {
             reached_operation: host.awaited_operations.reached(),
             disk_writes: host.disk.as_ref().map_or(0, Disk::writes),
             affected_requests: host.disk.as_ref().map_or(0, Disk::affected_requests) + host.slow_syncs,
+            has_failed_call: self.network.calls.faults.have_hit(id),
         }
     }
 

@@ -14,7 +14,7 @@ use rustix::fs::{OFlags, SeekFrom};
 use super::descriptors::NO_FLAGS;
 use super::storage::is_synchronous;
 use super::transfer::{CURRENT_OFFSET, Layout, Transfer};
-use super::{Action, Call, File, Handled, Ptr, Supervisor, errno_of};
+use super::{Action, Call, File, Handled, OnSignal, Ptr, Supervisor, Wait, errno_of};
 use crate::engine::memory::MAX_BYTES;
 use crate::engine::network::{DatagramOptions, Outgoing, Sent, SocketId};
 use crate::sys;
@@ -221,6 +221,9 @@ impl Supervisor {
         loop {
             let max = socket.map_or(MAX_BYTES, |socket| self.network.max_send_len(socket));
             let bytes = call.memory.gather(&transfer.buffers.after(call.done), max)?;
+            if socket.is_some_and(|socket| self.stop_before_request(call.host, socket, &bytes)) {
+                return Ok(Action::Wait(Wait::until(self.clock.now(), OnSignal::Continue)));
+            }
             let written = match socket {
                 Some(socket) => self.send(call, socket, &file, Some(transfer), &bytes),
                 None => write_without_waiting(&file, &bytes),
@@ -274,9 +277,12 @@ impl Supervisor {
             _ => DatagramOptions::default(),
         };
         let outgoing = Outgoing { bytes, options, is_continuation: call.done > 0 };
-        let Sent { len, receiver } = self.network.send(id, file.fd.as_fd(), &outgoing)?;
+        let Sent { len, receiver, call: progress } = self.network.send(id, file.fd.as_fd(), &outgoing)?;
         self.trace.record_bytes(&bytes[..len]);
         self.note_progress(call.thread);
+        if let Some(progress) = progress {
+            self.note_call(progress);
+        }
         if receiver != call.host && call.host != HostId::FIRST && !outgoing.is_continuation {
             let now = self.clock.now();
             self.host_mut(call.host).note_message(receiver, now);

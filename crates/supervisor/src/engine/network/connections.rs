@@ -37,6 +37,7 @@ impl Network {
             socket.make_unwritable(program_end);
             self.transmit(id, Route { from, to: Endpoint { host, address: to } }, Payload::Connect);
             self.start_connect_timer(id);
+            self.calls.note_connect(id, from.host, host);
         }
         Ok(())
     }
@@ -82,6 +83,7 @@ impl Network {
         self.stop_timer(id);
         self.detach(id);
         self.traffic.note_closed(id, self.now);
+        self.calls.note_closed(id);
         if let Some(socket) = self.sockets.remove(&id) {
             self.time_wait.add(socket, self.now);
         }
@@ -143,7 +145,7 @@ impl Network {
 
     /// Does nothing without a connection.
     pub(super) fn send_segment(&mut self, id: SocketId, segment: Segment) {
-        if let Some((peer, route)) = self.connection(id) {
+        if let Some((peer, route)) = self.connection(id).filter(|_| !self.calls.holds_request(id)) {
             self.transmit(id, route, Payload::Segment(peer, segment));
         }
     }

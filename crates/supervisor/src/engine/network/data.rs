@@ -8,7 +8,7 @@ use rashomon_control::HostId;
 
 use super::datagrams::MAX_IPV6_BYTES;
 use super::packets::{Packet, Payload, Segment};
-use super::{DatagramHeader, DatagramOptions, Network, Socket, SocketId, State};
+use super::{CallProgress, DatagramHeader, DatagramOptions, Network, Socket, SocketId, State};
 use crate::engine::clock::after;
 
 pub(in crate::engine) struct Outgoing<'a> {
@@ -23,6 +23,7 @@ pub(in crate::engine) struct Sent {
     /// A stream may take only a part of the bytes.
     pub(in crate::engine) len: usize,
     pub(in crate::engine) receiver: HostId,
+    pub(in crate::engine) call: Option<CallProgress>,
 }
 
 /// The default is the end of a stream.
@@ -65,7 +66,7 @@ impl Network {
         }
         let (peer, route) = self.connection(id).filter(|_| !socket.has_sent_all).ok_or(Errno::EPIPE)?;
         if outgoing.bytes.is_empty() {
-            return Ok(Sent { len: 0, receiver: socket.host });
+            return Ok(Sent { len: 0, receiver: socket.host, call: None });
         }
         self.shrink_send_buffer(id);
         let socket = self.socket(id);
@@ -82,16 +83,17 @@ impl Network {
         let bytes = &outgoing.bytes[..len];
         let message = match socket.last_message {
             Some(end) if outgoing.is_continuation => self.extend_message(end, bytes),
-            _ => self.record_message(id, route, bytes),
+            _ => self.record_message(route, false, bytes),
         };
         self.socket(id).last_message = message;
         let packet = self.new_packet(id, route, Payload::Segment(peer, Segment::Data(bytes.into())));
-        self.transmit_data(Packet { message, is_continuation: outgoing.is_continuation, ..packet }, queued);
-        Ok(Sent { len, receiver: route.to.host })
+        let packet = Packet { message, is_continuation: outgoing.is_continuation, ..packet };
+        let call = self.transmit_or_fail(packet, peer, queued);
+        Ok(Sent { len, receiver: route.to.host, call })
     }
 
     /// May join the packet with the `queued` bytes before it, and may split it.
-    fn transmit_data(&mut self, mut packet: Packet, queued: usize) {
+    pub(super) fn transmit_data(&mut self, mut packet: Packet, queued: usize) {
         let receiver = packet.route.to.host;
         if let Some(delay) = self.behaviors.hold(receiver) {
             packet.arrives_at = after(packet.arrives_at, delay);

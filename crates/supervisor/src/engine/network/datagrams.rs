@@ -103,11 +103,11 @@ impl Network {
             self.transmit_datagram(id, Route { from, to }, datagram.clone());
         }
         let other_host = receivers.iter().map(|to| to.host).rfind(|host| *host != from.host);
-        Ok(Sent { len: bytes.len(), receiver: other_host.unwrap_or(from.host) })
+        Ok(Sent { len: bytes.len(), receiver: other_host.unwrap_or(from.host), call: None })
     }
 
     fn transmit_datagram(&mut self, sender: SocketId, route: Route, datagram: Datagram) {
-        let message = self.record_message(sender, route, &datagram.bytes);
+        let message = self.record_message(route, true, &datagram.bytes);
         let copies = if self.hits(route, |faults| faults.duplicate_per_mille) { 2 } else { 1 };
         for datagram in std::iter::repeat_n(datagram, copies) {
             let mut packet = self.new_packet(sender, route, Payload::Datagram(datagram));

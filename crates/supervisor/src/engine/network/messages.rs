@@ -2,8 +2,8 @@
 
 use rashomon_events::{Action, Content, Message};
 
+use super::Network;
 use super::packets::Route;
-use super::{Network, SocketId};
 use crate::engine::recorder::EventId;
 
 /// A recorded message so far. It grows if its write continues after a wait.
@@ -15,7 +15,7 @@ pub(super) struct MessageEnd {
 
 impl Network {
     /// `None` if it is not recorded.
-    pub(super) fn record_message(&mut self, sender: SocketId, route: Route, bytes: &[u8]) -> Option<MessageEnd> {
+    pub(super) fn record_message(&mut self, route: Route, is_datagram: bool, bytes: &[u8]) -> Option<MessageEnd> {
         if !self.recorder.records_messages() || route.link().is_none() || bytes.is_empty() {
             return None;
         }
@@ -23,7 +23,7 @@ impl Network {
             receiver: self.recorder.node(route.to.host),
             source: route.from.address,
             destination: route.to.address,
-            is_datagram: self.sockets[&sender].is_datagram,
+            is_datagram,
             arrived_ns: None,
             read_ns: None,
             content: Content::whole(bytes),

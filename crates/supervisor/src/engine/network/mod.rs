@@ -20,6 +20,7 @@ mod messages;
 mod option_table;
 mod options;
 mod packets;
+mod remote_calls;
 mod socket;
 mod time_wait;
 mod timeouts;
@@ -47,6 +48,8 @@ pub(super) use doorbell::Doorbell;
 use flows::Flow;
 use links::Links;
 pub(super) use options::field;
+pub(super) use remote_calls::CallProgress;
+use remote_calls::RemoteCalls;
 pub(super) use socket::{Socket, SocketId, State};
 use time_wait::TimeWait;
 use traffic::TrafficLog;
@@ -67,6 +70,7 @@ pub(super) struct Network {
     pub(super) now: Time,
     pub(super) links: Links,
     pub(super) traffic: TrafficLog,
+    pub(super) calls: RemoteCalls,
     pub(super) subnet: Subnet,
     /// See [`Report::ignored_options`](crate::Report::ignored_options).
     pub(super) ignored_options: BTreeSet<String>,
@@ -98,6 +102,7 @@ impl Network {
             now: Time::ZERO,
             links: Links::new(options.seed),
             traffic: TrafficLog::default(),
+            calls: RemoteCalls::new(&options.roles),
             ignored_options: BTreeSet::new(),
             behaviors: Behaviors::new(options),
             subnet: Subnet::default(),

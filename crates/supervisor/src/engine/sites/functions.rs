@@ -25,7 +25,7 @@ impl FirstCalls {
         let visits = self.0.iter().flat_map(|site| &site.visits);
         let mut recent = visits.rev().take_while(|visit| now < after(visit.at, BURST));
         if self.0.len() < MAX_FIRST_CALLS && recent.all(|visit| visit.host != host) {
-            let visit = SiteVisit { at: now, host, calls: 1, stopped_at: None };
+            let visit = SiteVisit { at: now, host, calls: 1, stopped_at: None, failure: None };
             self.0.push(VisitedSite { name: SiteName::Function(function), visits: vec![visit] });
         }
     }

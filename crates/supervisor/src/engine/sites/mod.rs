@@ -3,6 +3,7 @@
 mod file_operations;
 mod functions;
 mod log_lines;
+mod remote_calls;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,6 +28,7 @@ pub(super) struct Visits {
     files: BTreeMap<String, SiteState>,
     log_lines: BTreeMap<String, SiteState>,
     functions: BTreeMap<String, SiteState>,
+    calls: BTreeMap<String, SiteState>,
     count: usize,
     first_calls: FirstCalls,
 }
@@ -44,6 +46,7 @@ impl Visits {
             SiteName::File(name) => (&mut self.files, name),
             SiteName::LogLine(text) => (&mut self.log_lines, text),
             SiteName::Function(name) => (&mut self.functions, name),
+            SiteName::Call(name) => (&mut self.calls, name),
         }
     }
 
@@ -60,18 +63,21 @@ impl Visits {
             return;
         }
         site.last_visits.insert(host, site.visits.len());
-        site.visits.push(SiteVisit { at: now, host, calls: 1, stopped_at: None });
+        site.visits.push(SiteVisit { at: now, host, calls: 1, stopped_at: None, failure: None });
         self.count += 1;
     }
 
     /// A breakpoint has stopped the host at the site that it has just reached.
     fn add_stop(&mut self, host: HostId, name: SiteName, now: Time) {
-        let (sites, name) = self.sites_like(name);
-        if let Some(site) = sites.get_mut(&name)
-            && let Some(index) = site.last_visits.get(&host)
-        {
-            site.visits[*index].stopped_at = Some(now);
+        if let Some(visit) = self.last_visit(host, name) {
+            visit.stopped_at = Some(now);
         }
+    }
+
+    fn last_visit(&mut self, host: HostId, name: SiteName) -> Option<&mut SiteVisit> {
+        let (sites, name) = self.sites_like(name);
+        let site = sites.get_mut(&name)?;
+        site.visits.get_mut(*site.last_visits.get(&host)?)
     }
 
     /// Converts all times. A function may be listed several times.
@@ -79,7 +85,8 @@ impl Visits {
         let files = self.files.into_iter().map(|(name, site)| (SiteName::File(name), site));
         let log_lines = self.log_lines.into_iter().map(|(text, site)| (SiteName::LogLine(text), site));
         let functions = self.functions.into_iter().map(|(name, site)| (SiteName::Function(name), site));
-        let all = files.chain(log_lines).chain(functions);
+        let calls = self.calls.into_iter().map(|(name, site)| (SiteName::Call(name), site));
+        let all = files.chain(log_lines).chain(functions).chain(calls);
         let mut sites = self.first_calls.0;
         sites.extend(all.map(|(name, site)| VisitedSite { name, visits: site.visits }));
         for visit in sites.iter_mut().flat_map(|site| &mut site.visits) {

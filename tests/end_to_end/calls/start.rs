@@ -1,0 +1,63 @@
+//! What an application needs before its first request: its migration, S3, and a description.
+
+use super::{Project, TEST, TIMED};
+
+#[test]
+fn the_migration_runs_between_the_external_roles_and_the_application() {
+    let Some(project) = Project::new() else { return };
+    let migrate = "migrate = ['python3', '-S', './migrate.py']\ninit = [{ command = ['printenv', 'BUG'] }]\nrole = [";
+    project.edit("services.toml", "role = [", migrate);
+    project.write("migrate.py", MIGRATION);
+    let test = format!("{TEST} {TIMED} --nemesis none");
+    project.run(&test).expect_code(0);
+    assert!(project.read("results/latest/nodes/n2/migrate.log").contains("release 1: store is up, api is down"));
+
+    project.write("migrate.py", "raise SystemExit('no such table')");
+    project.run(&test).expect_error(255, &["running `migrate`", "no such table"]);
+}
+
+const MIGRATION: &str = r#"import os, socket, time
+
+time.sleep(3)
+state = lambda *address: "down" if socket.socket().connect_ex(address) else "up"
+print(f"release {os.environ['RELEASE']}: store is {state('store', 9000)}, api is {state('n3', 8000)}")
+"#;
+
+#[test]
+fn s3_has_atomic_conditional_writes_and_its_own_errors() {
+    let Some(project) = Project::new() else { return };
+    project.write("s3.toml", include_str!("s3.toml"));
+    project.write("s3_log.py", include_str!("s3_log.py"));
+    project.run("install ./s3.toml --allow-commands").expect_code(0);
+    let test = "test ./s3.toml --simulate --seed 1 --threads 1 --shrink-time 0s";
+    project.run(&format!("{test} --nemesis none --time-limit 2s --rate 100 --clients 6")).expect_code(0);
+    assert!(project.logged(2, "PUT ").contains(&"412 PreconditionFailed".into()), "no two writes have competed");
+
+    let options = "--nemesis call:error-before=1@PUT --fault-duration 300ms --fault-gap 10ms --fault-target all";
+    project.run(&format!("{test} {options} --time-limit 6s --rate 20 --clients 2")).expect_code(0);
+    let statuses = [project.logged(2, "PUT "), project.logged(3, "PUT ")].concat();
+    for expected in ["409 ConditionalRequestConflict", "500 InternalError", "503 SlowDown"] {
+        assert!(statuses.contains(&expected.into()), "{expected} is not in {statuses:?}");
+    }
+    assert!(!statuses.iter().any(|status| status.starts_with("429")));
+}
+
+#[test]
+fn an_openapi_document_becomes_operations_that_reach_the_server() {
+    let Some(project) = Project::new() else { return };
+    project.write("openapi.yaml", &format!("\u{feff}{}", include_str!("openapi.yaml").replace('\n', "\r\n")));
+    project.run("init --from openapi.yaml").expect_printed(0, &["created pet-lists.toml", "Fill in the ???"]);
+    project.edit(
+        "pet-lists.toml",
+        "command = ???",
+        "environment = { TLS = '', RELEASE = '1', BUG = '' }\ncommand = ['python3', './services.py', 'store'] #",
+    );
+    project.edit("pet-lists.toml", "port = 8000", "port = 9000");
+    project.edit("services.py", "{body.decode()}", "{path} {body.decode()}");
+    let test = "test ./pet-lists.toml --simulate --seed 1 --nemesis none --time-limit 3s";
+    project.run(test).expect_printed(2, &["write the first rule"]);
+    let handled = project.logged(1, "handled /lists/k");
+    let is_complete =
+        |line: &String| ["/pets/pet", "?size=", r#"{"age":"#, r#""kind":"cat""#].iter().all(|part| line.contains(part));
+    assert!(handled.iter().any(is_complete) && !handled.concat().contains("\"size\""), "{handled:?}");
+}
