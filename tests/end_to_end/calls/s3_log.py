@@ -1,4 +1,4 @@
-"""Each list is one object in S3. An append replaces it with a conditional write, so a write that is not atomic loses an element."""
+"""Each list is one object in S3. An append is a conditional write, so one that is not atomic loses an element."""
 
 import json
 import os

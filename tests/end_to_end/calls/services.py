@@ -1,4 +1,4 @@
-"""An API that passes each element on to a store, and logs how each attempt has ended. The store logs what it has handled.
+"""An API that passes each element on to a store. Both log what has happened to it.
 
 Usage: services.py ROLE, with the variables of services.toml.
 """
