@@ -11,6 +11,8 @@ use serde_json::Value;
 use super::{BLANK, Failure, create, exists, ignore_results, project_file, system_name};
 
 const MAX_FILE_BYTES: u64 = 32 << 20;
+/// Versions before 3 have the second one.
+const VERSION_FIELDS: [&str; 2] = ["openapi", "swagger"];
 const METHODS: [&str; 5] = ["get", "post", "put", "patch", "delete"];
 /// Schemas may refer to each other in a cycle.
 const MAX_DEPTH: usize = 6;
@@ -18,6 +20,8 @@ const MAX_DEPTH: usize = 6;
 const DEFAULT_RANGE: (i64, i64) = (1, 5);
 /// `[http]` has fields with these names.
 const RESERVED_NAMES: [&str; 4] = ["headers", "status", "redirects", "snapshots"];
+const NOTE_ON_KEYS: &str = "# The first parameter of a path is the key: k0, k1 and so on.\n\
+    # An operation without one is a comment. To use it, put {{ key }} into its request, for example into the body.\n";
 const RULES_FILE: &str = "rules.py";
 const RULES: &str = r#""""What the application promises. Rashomon provides the package `rashomon`, and runs this after the last fault."""
 
@@ -40,6 +44,7 @@ pub(super) struct Api(Value);
 struct Operation {
     definition: String,
     request: String,
+    has_key: bool,
 }
 
 impl Api {
@@ -47,13 +52,21 @@ impl Api {
     pub(super) fn read(path: &Path) -> Option<Self> {
         let text = rashomon_input::read_text(path, MAX_FILE_BYTES).ok()?;
         // Only then is the time for parsing a large file well spent.
-        text.contains("openapi").then_some(())?;
+        VERSION_FIELDS.iter().find(|field| text.contains(*field))?;
         let document: Value = yaml_serde::from_str(&text).ok()?;
-        (document["openapi"].is_string() || document["openapi"].is_number()).then_some(Self(document))
+        let has_version = VERSION_FIELDS.iter().any(|field| document[field].is_string() || document[field].is_number());
+        has_version.then_some(Self(document))
     }
 
     /// Writes the description, the rules and a project file.
     pub(super) fn create_project(&self, folder: &Path) -> Result<(), Failure> {
+        if self.0["openapi"].is_null() {
+            return Err(Failure::Input(anyhow!("the document is in the format of Swagger 2: convert it to OpenAPI 3")));
+        }
+        if let Some(reference) = self.broken_reference(&self.0) {
+            let advice = "correct it, or bundle the files of the document into one";
+            return Err(Failure::Input(anyhow!("the OpenAPI document lacks the target of {reference:?}: {advice}")));
+        }
         let operations = self.operations();
         if operations.is_empty() {
             return Err(Failure::Input(anyhow!("the OpenAPI document has no operations in `paths`")));
@@ -70,6 +83,23 @@ impl Api {
         outln!("\nFill in the {BLANK} of {file}, and remove the operations that the test does not need.");
         outln!("Then write a rule in {RULES_FILE}, as docs/guides/web-service.md shows, and run `rashomon test`.");
         Ok(())
+    }
+
+    /// The first `$ref` in the value that leads to nothing. The operation would lack its arguments.
+    fn broken_reference<'a>(&self, value: &'a Value) -> Option<&'a str> {
+        if let Some(reference) = value["$ref"].as_str() {
+            return self.target(reference).is_none().then_some(reference);
+        }
+        let items = value.as_array().into_iter().flatten();
+        let mut parts = items.chain(value.as_object().into_iter().flat_map(|fields| fields.values()));
+        parts.find_map(|part| self.broken_reference(part))
+    }
+
+    /// The path of the first server, such as `/v1`.
+    fn base_path(&self) -> &str {
+        let url = self.0["servers"][0]["url"].as_str().unwrap_or_default();
+        let after_scheme = url.split_once("//").map_or(url, |(_, rest)| rest);
+        after_scheme.find('/').map_or("", |start| after_scheme[start..].trim_end_matches('/'))
     }
 
     fn operations(&self) -> BTreeMap<String, Operation> {
@@ -98,6 +128,7 @@ impl Api {
 
         let key = path.split(['{', '}']).nth(1);
         let mut target = key.map_or_else(|| path.into(), |key| path.replace(&format!("{{{key}}}"), "{{ key }}"));
+        let mut headers = BTreeMap::new();
         for parameter in parameters.into_iter().filter(|it| it["required"] == true) {
             let Some(name) = parameter["name"].as_str().filter(|name| Some(*name) != key) else { continue };
             let variable = format!("{{{{ value[{}] }}}}", Value::from(name));
@@ -106,24 +137,28 @@ impl Api {
                 Some("query") => {
                     target += &format!("{}{name}={variable}", if target.contains('?') { '&' } else { '?' })
                 }
+                Some("header") => drop(headers.insert(name.into(), Value::from(variable).to_string())),
                 _ => continue,
             }
             arguments.insert(name.into(), self.value(name, &parameter["schema"], 0));
         }
 
-        let line = Value::from(format!("{} {target}", method.to_uppercase()));
+        let line = Value::from(format!("{} {}{target}", method.to_uppercase(), self.base_path())).to_string();
+        let mut parts = BTreeMap::new();
+        parts.extend((!headers.is_empty()).then(|| ("headers".to_owned(), table(&headers))));
         // By default, the body has all arguments.
-        let request = if has_body && arguments.len() > body_fields.len() {
+        if has_body && arguments.len() > body_fields.len() {
             let field = |name: &String| format!("{0}: value[{0}]", Value::from(name.as_str()));
             let template = format!("{{{{ {{ {} }} }}}}", Vec::from_iter(body_fields.iter().map(field)).join(", "));
-            format!("{{ request = {line}, body = {} }}", Value::from(template))
-        } else {
-            line.to_string()
-        };
+            parts.insert("body".into(), Value::from(template).to_string());
+        }
+        let is_plain = parts.is_empty();
+        parts.insert("request".into(), line.clone());
+        let request = if is_plain { line } else { table(&parts) };
         let mut fields = BTreeMap::new();
         fields.extend((method == "get").then(|| ("reads".to_owned(), "true".to_owned())));
         fields.extend((!arguments.is_empty()).then(|| ("arguments".to_owned(), table(&arguments))));
-        Operation { definition: table(&fields), request }
+        Operation { definition: table(&fields), request, has_key: key.is_some() }
     }
 
     /// The required properties of an object, or all if it requires none.
@@ -174,11 +209,16 @@ impl Api {
         }
     }
 
-    /// Follows references within the document. One to another file leads to nothing.
+    /// `None` for a reference to another file.
+    fn target(&self, reference: &str) -> Option<&Value> {
+        self.0.pointer(reference.strip_prefix('#')?)
+    }
+
+    /// Follows references.
     fn resolve<'a>(&'a self, mut value: &'a Value) -> &'a Value {
         for _ in 0..MAX_DEPTH {
             let Some(reference) = value["$ref"].as_str() else { break };
-            value = reference.strip_prefix('#').and_then(|pointer| self.0.pointer(pointer)).unwrap_or(&Value::Null);
+            value = self.target(reference).unwrap_or(&Value::Null);
         }
         value
     }
@@ -209,16 +249,19 @@ fn description(name: &str, operations: &BTreeMap<String, Operation>) -> String {
     let mut text = format!(
         "name = \"{name}\"\nprotocol = \"http\"\nport = 8000\nnodes = 1\n\
          command = {BLANK} # Such as [\"./server\", \"--port\", \"{{{{ port }}}}\"]. Or replace this line by compose = \"compose.yaml\".\n\
-         defaults = {{ rate = 20, clients = 4, time-limit = \"15s\" }}\n\n\
-         # The first parameter of a path is the key: k0, k1 and so on.\n[workload.api.operations]\n"
+         defaults = {{ rate = 20, clients = 4, time-limit = \"15s\" }}\n\n"
     );
+    let has_keys = operations.values().any(|operation| operation.has_key);
+    text += if has_keys { NOTE_ON_KEYS } else { "[workload.api]\nkeys = [\"\"]\n\n" };
+    text += "[workload.api.operations]\n";
+    let comment = |operation: &Operation| if operation.has_key == has_keys { "" } else { "# " };
     // Writing to a string can't fail.
     for (name, operation) in operations {
-        let _ = writeln!(text, "{name} = {}", operation.definition);
+        let _ = writeln!(text, "{}{name} = {}", comment(operation), operation.definition);
     }
     text += "\n[http]\n";
     for (name, operation) in operations {
-        let _ = writeln!(text, "{name} = {}", operation.request);
+        let _ = writeln!(text, "{}{name} = {}", comment(operation), operation.request);
     }
     text + &format!(
         "\n[[invariant]]\nname = \"the promise\"\nprogram = [\"python3\", \"./{RULES_FILE}\"]\nwithin_s = 60\n"

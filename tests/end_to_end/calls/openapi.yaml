@@ -1,6 +1,9 @@
 openapi: 3.0.3
 info: { title: Pet lists, version: "1" }
+servers: [{ url: "https://pets.example.com/v1/" }]
 paths:
+  /health:
+    get: {}
   /lists/{list}:
     get: {}
   /lists/{list}/pets/{pet}:
@@ -10,6 +13,7 @@ paths:
     post:
       parameters:
         - { name: size, in: query, required: true, schema: { type: integer, minimum: 10 } }
+        - { name: Idempotency-Key, in: header, required: true, schema: { type: string } }
       requestBody:
         content:
           application/json:

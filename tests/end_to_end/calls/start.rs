@@ -56,8 +56,18 @@ fn an_openapi_document_becomes_operations_that_reach_the_server() {
     project.edit("services.py", "{body.decode()}", "{path} {body.decode()}");
     let test = "test ./pet-lists.toml --simulate --seed 1 --nemesis none --time-limit 3s";
     project.run(test).expect_printed(2, &["write the first rule"]);
-    let handled = project.logged(1, "handled /lists/k");
+    assert!(project.read("pet-lists.toml").contains("headers = { Idempotency-Key = "));
+    let handled = project.logged(1, "handled /v1/lists/k");
     let is_complete =
         |line: &String| ["/pets/pet", "?size=", r#"{"age":"#, r#""kind":"cat""#].iter().all(|part| line.contains(part));
     assert!(handled.iter().any(is_complete) && !handled.concat().contains("\"size\""), "{handled:?}");
+}
+
+#[test]
+fn an_openapi_document_that_would_lose_arguments_is_rejected() {
+    let Some(project) = Project::new() else { return };
+    for (old, new, error) in [("openapi: 3.0.3", "swagger: '2.0'", "Swagger 2"), ("\"#/", "\"pet.yaml#/", "pet.yaml")] {
+        project.write("api.yaml", &include_str!("openapi.yaml").replace(old, new));
+        project.run("init --from api.yaml").expect_error(254, &[error]);
+    }
 }
