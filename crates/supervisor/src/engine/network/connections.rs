@@ -145,7 +145,7 @@ impl Network {
 
     /// Does nothing without a connection.
     pub(super) fn send_segment(&mut self, id: SocketId, segment: Segment) {
-        if let Some((peer, route)) = self.connection(id).filter(|_| !self.calls.holds_request(id)) {
+        if let Some((peer, route)) = self.connection(id).filter(|(peer, _)| !self.calls.hides_end(id, *peer)) {
             self.transmit(id, route, Payload::Segment(peer, segment));
         }
     }

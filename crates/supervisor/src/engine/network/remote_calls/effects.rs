@@ -40,7 +40,9 @@ impl Network {
     ) -> Option<CallProgress> {
         let Packet { sender, route, .. } = packet;
         let len = packet.payload.bytes().len();
-        let (effect, progress) = self.calls.follow(sender, receiver, packet.payload.bytes());
+        let has_arrived = self.connected(receiver, sender).is_none_or(|socket| socket.unacknowledged_len() == 0);
+        let has_read_all = has_arrived && self.socket(sender).inbox_len == 0;
+        let (effect, progress) = self.calls.follow([sender, receiver], packet.payload.bytes(), has_read_all);
         match effect {
             Effect::Deliver => self.transmit_data(packet, queued),
             Effect::Discard => self.socket(sender).acknowledge(len),

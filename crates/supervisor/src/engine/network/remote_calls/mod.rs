@@ -29,6 +29,8 @@ struct Connection {
     caller: HostId,
     callee: HostId,
     is_http: bool,
+    /// After the handshake of TLS 1.3, the callee sends session tickets. They look like the reply to the first call.
+    may_get_tickets: bool,
     state: State,
 }
 
@@ -81,7 +83,8 @@ impl RemoteCalls {
     pub(super) fn note_connect(&mut self, socket: SocketId, caller: HostId, callee: HostId) {
         let roles = self.roles.get(&caller).zip(self.roles.get(&callee));
         if roles.is_some_and(|(from, to)| from.name != to.name) {
-            self.connections.insert(socket, Connection { caller, callee, is_http: false, state: State::Idle });
+            let connection = Connection { caller, callee, is_http: false, may_get_tickets: false, state: State::Idle };
+            self.connections.insert(socket, connection);
         }
     }
 
@@ -91,8 +94,13 @@ impl RemoteCalls {
         }
     }
 
-    /// Then the callee must not learn yet that the caller is gone.
-    pub(super) fn holds_request(&self, socket: SocketId) -> bool {
+    /// Whether the receiver must not learn yet that the sender has closed the connection.
+    pub(super) fn hides_end(&self, sender: SocketId, receiver: SocketId) -> bool {
+        let is_silent = matches!(self.connections.get(&receiver), Some(Connection { state: State::Silent(_), .. }));
+        is_silent || self.holds_request(sender)
+    }
+
+    fn holds_request(&self, socket: SocketId) -> bool {
         matches!(self.connections.get(&socket), Some(Connection { state: State::Late(_), .. }))
     }
 
@@ -102,11 +110,17 @@ impl RemoteCalls {
         Some(connection.site(&connection.new_request(bytes)?, &self.roles))
     }
 
-    fn follow(&mut self, sender: SocketId, receiver: SocketId, bytes: &[u8]) -> (Effect, Option<CallProgress>) {
+    /// `has_read_all`: whether the sender has read everything that the receiver has sent.
+    fn follow(
+        &mut self,
+        [sender, receiver]: [SocketId; 2],
+        bytes: &[u8],
+        has_read_all: bool,
+    ) -> (Effect, Option<CallProgress>) {
         if let Some(connection) = self.connections.get_mut(&sender) {
             connection.follow_caller(bytes, &self.roles, &mut self.faults)
         } else if let Some(connection) = self.connections.get_mut(&receiver) {
-            connection.follow_callee(bytes, &mut self.faults)
+            connection.follow_callee(bytes, has_read_all, &mut self.faults)
         } else {
             (Effect::Deliver, None)
         }
@@ -133,6 +147,7 @@ impl Connection {
         roles: &BTreeMap<HostId, CallRole>,
         faults: &mut Faults,
     ) -> (Effect, Option<CallProgress>) {
+        self.may_get_tickets |= request::is_tls_handshake(bytes);
         let Some(request) = self.new_request(bytes) else {
             let effect = match self.state {
                 State::Answered | State::Silent(_) => Effect::Discard,
@@ -160,16 +175,23 @@ impl Connection {
         (effect, Some(CallProgress { failure: Some(failure), ..progress }))
     }
 
-    fn follow_callee(&mut self, bytes: &[u8], faults: &mut Faults) -> (Effect, Option<CallProgress>) {
+    fn follow_callee(
+        &mut self,
+        bytes: &[u8],
+        has_read_all: bool,
+        faults: &mut Faults,
+    ) -> (Effect, Option<CallProgress>) {
         let head = match self.state {
             State::Idle | State::Late(_) => return (Effect::Deliver, None),
             State::Answered | State::Silent(_) => return (Effect::Discard, None),
+            State::Calling { .. } if self.may_get_tickets && !has_read_all => return (Effect::Deliver, None),
             State::Calling { .. } if self.is_http => Head::of_response(bytes),
             State::Calling { .. } | State::Replying { .. } => None,
         };
         if head.as_ref().is_some_and(Head::is_interim) {
             return (Effect::Deliver, None);
         }
+        self.may_get_tickets = false;
         let (site, hit) = match std::mem::replace(&mut self.state, State::Idle) {
             State::Calling { site, hit } => (site, hit),
             State::Replying { site, hit } => (site, Some(hit)),

@@ -9,8 +9,10 @@ use wildmatch::WildMatch;
 const SQL_VERBS: [&str; 7] = ["BEGIN", "COMMIT", "ROLLBACK", "SELECT", "INSERT", "UPDATE", "DELETE"];
 /// A verb follows the length of the message and the name of the statement.
 const MAX_VERB_END: usize = 32;
-/// A record of the TLS handshake (RFC 8446, section 5.1).
-const TLS_HANDSHAKE: &[u8] = b"\x16\x03";
+/// The records of a TLS handshake (RFC 8446, section 5.1). In version 1.3, the second one precedes the encrypted `Finished`.
+const TLS_HANDSHAKE: [&[u8]; 2] = [b"\x16\x03", b"\x14\x03"];
+/// An alert such as `close_notify`. In version 1.3, only its length shows it.
+const TLS_ALERTS: [&[u8]; 2] = [b"\x15\x03", b"\x17\x03\x03\x00\x13"];
 const LAST_CHUNK: &[u8] = b"0\r\n\r\n";
 
 pub(super) enum Request {
@@ -19,9 +21,9 @@ pub(super) enum Request {
 }
 
 impl Request {
-    /// `None` if the bytes only set up the connection.
+    /// `None` if the bytes only set up the connection, or close it.
     pub(super) fn beginning_with(bytes: &[u8]) -> Option<Self> {
-        if bytes.starts_with(TLS_HANDSHAKE) {
+        if is_tls_handshake(bytes) || TLS_ALERTS.iter().any(|start| bytes.starts_with(start)) {
             return None;
         }
         Some(Head::of_request(bytes).map_or_else(|| Self::Other { verb: sql_verb(bytes) }, Self::Http))
@@ -61,6 +63,10 @@ impl Request {
         let Some(head_len) = head.len else { return false };
         head.body_len().map_or_else(|| bytes.ends_with(LAST_CHUNK), |body_len| len - head_len >= body_len)
     }
+}
+
+pub(super) fn is_tls_handshake(bytes: &[u8]) -> bool {
+    TLS_HANDSHAKE.iter().any(|start| bytes.starts_with(start))
 }
 
 fn sql_verb(bytes: &[u8]) -> Option<&'static str> {
