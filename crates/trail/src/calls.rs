@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::ops::Range;
 
 use rashomon_core::NodeId;
 use rashomon_events::http::{Head, RequestLine};
 use rashomon_events::{Action, Event, Events, Message, Roles};
+
+use crate::pattern::Pattern;
 
 /// The rest of a longer request is not searched.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
@@ -51,6 +54,25 @@ pub(crate) fn http_calls(events: &Events) -> Vec<HttpCall<'_>> {
     calls
 }
 
+/// The calls for a value, each with the position of the value in it.
+///
+/// With `Expect: 100-continue`, a callee may reject a retry before its body is sent. Such a call is recognized by a header that no
+/// call with another body has, such as a checksum or an idempotency key. Its position is empty.
+pub(crate) fn calls_with<'a>(pattern: &Pattern, calls: &'a [HttpCall<'a>]) -> Vec<(&'a HttpCall<'a>, Range<usize>)> {
+    let matches = Vec::from_iter(calls.iter().map(|call| (call, pattern.find(&call.bytes))));
+    let failed = matches.iter().find(|(call, range)| range.is_some() && call.delivered_status().is_none());
+    let failed = failed.map(|(call, _)| *call);
+    let mut own_headers = Vec::from_iter(failed.iter().flat_map(|call| &call.head.headers));
+    for (other, _) in matches.iter().filter(|(call, range)| range.is_none() && !call.has_withheld_body()) {
+        own_headers.retain(|header| !other.head.headers.contains(header));
+    }
+    let is_retry = |call: &HttpCall<'_>| {
+        let has_same_line = failed.is_some_and(|failed| failed.head.line == call.head.line);
+        has_same_line && own_headers.iter().any(|header| call.head.headers.contains(header))
+    };
+    matches.into_iter().filter_map(|(call, range)| Some((call, range.or(is_retry(call).then_some(0..0))?))).collect()
+}
+
 /// The message of the event and its receiver, if the sender has another role.
 pub(crate) fn between_roles<'a>(event: &'a Event, roles: &Roles) -> Option<(&'a Message, NodeId)> {
     let Action::Message(message) = &event.action else { return None };
@@ -80,6 +102,10 @@ impl<'a> HttpCall<'a> {
             (None, [of_callee, ..]) => of_callee.has_arrived &= has_arrived,
             (None, []) => {}
         }
+    }
+
+    fn has_withheld_body(&self) -> bool {
+        self.head.header("expect").is_some() && self.head.len == Some(self.bytes.len())
     }
 
     pub(crate) fn start(&self) -> &'a Event {
@@ -125,5 +151,24 @@ impl<'a> HttpCall<'a> {
             (true, [own]) => format!("returned {}, but the caller did not get that", own.status),
             (true, [own, error, ..]) => format!("returned {}, but the caller got {}", own.status, error.status),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn put(checksum: &str, body: &str, status: Option<u16>) -> HttpCall<'static> {
+        let text = format!("PUT /log HTTP/1.1\r\nExpect: 100-continue\r\nChecksum: {checksum}\r\n\r\n{body}");
+        let head = Head::of_request(text.as_bytes()).unwrap();
+        let responses = Vec::from_iter(status.map(|status| Response { status, has_arrived: true }));
+        HttpCall { parts: Vec::new(), head, bytes: text.into(), callee: NodeId(1), has_arrived: true, responses }
+    }
+
+    #[test]
+    fn a_retry_that_was_rejected_before_its_body_belongs_to_the_value() {
+        let calls = [put("a", "o1", Some(200)), put("b", "o2", None), put("c", "", Some(409)), put("b", "", Some(412))];
+        let found = calls_with(&Pattern { key: String::new(), value: "o2".into() }, &calls);
+        assert_eq!(Vec::from_iter(found.iter().map(|(call, _)| call.delivered_status())), [None, Some(412)]);
     }
 }

@@ -12,7 +12,7 @@ use rashomon_verdict::statistics::FaultInterval;
 use rashomon_verdict::{Anomaly, Trail};
 
 use crate::Tracer;
-use crate::calls::HttpCall;
+use crate::calls::{HttpCall, calls_with};
 use crate::history::responder;
 use crate::subject::{Subject, operations_of};
 
@@ -52,8 +52,8 @@ impl<'a> Journey<'a> {
         let end = witness.iter().filter_map(|operation| operation.completed).max().filter(|end| *end > start);
         let period = start..=end.unwrap_or(Time::MAX);
         let matches = Vec::from_iter(tracer.matches(&subject, period.clone()));
-        let calls = tracer.calls.iter().filter(|call| period.contains(&call.start().time));
-        let calls = calls.filter_map(|call| Some((call, subject.pattern.find(&call.bytes)?))).collect();
+        let mut calls = calls_with(&subject.pattern, &tracer.calls);
+        calls.retain(|(call, _)| period.contains(&call.start().time));
         let losses = matches.iter().filter(|found| found.event.kind() == Kind::Loss);
         let intact_dependencies =
             &tracer.application.dependencies - &losses.filter_map(|found| found.event.node).collect();

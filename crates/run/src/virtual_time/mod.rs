@@ -230,7 +230,7 @@ fn add_observations(unchecked: &mut UncheckedRun, report: &mut Report, plan: &Pl
         }
     }
     observed.rejected_calls.clone_from(&report.rejected);
-    let visits = Visits::since(observed.clients_started_at, take(&mut report.sites));
+    let visits = Visits::since(observed.clients_started_at, take(&mut report.sites), &plan.exclusions());
     observed.sites = visits.goals();
     observed.stops_at_sites = visits.stops();
     observed.programs.goals.extend(missed_places::goal(plan, &report.holds, options.has_missed_places));

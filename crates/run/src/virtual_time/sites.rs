@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_command::masked;
 use rashomon_core::{NodeId, Time};
-use rashomon_nemesis::Site;
+use rashomon_nemesis::{Exclusions, FaultKind, Site};
 use rashomon_supervisor::{SiteName, SiteVisit, VisitedSite};
 use rashomon_verdict::{Goal, GoalId, Required};
 
@@ -19,8 +19,9 @@ pub(super) fn node_of(visit: &SiteVisit) -> NodeId {
 }
 
 impl Visits {
-    /// Leaves out the setup before `start`, which no fault can hit.
-    pub(super) fn since(start: Time, sites: Vec<VisitedSite>) -> Self {
+    /// Leaves out what no fault can hit: the setup before `start`, and all sites of an external role except its calls.
+    pub(super) fn since(start: Time, sites: Vec<VisitedSite>, exclusions: &Exclusions) -> Self {
+        let faults_of_nodes = || FaultKind::ALL.into_iter().filter(|kind| !kind.fails_calls());
         let mut all = BTreeMap::<Site, Vec<SiteVisit>>::new();
         for VisitedSite { name, mut visits } in sites {
             let site = match name {
@@ -30,6 +31,9 @@ impl Visits {
                 SiteName::Call(name) => Site::Call(name),
             };
             visits.retain(|visit| visit.at >= start || visit.stopped_at.is_some());
+            if !matches!(site, Site::Call(_)) {
+                visits.retain(|visit| faults_of_nodes().any(|kind| exclusions.allows(kind, node_of(visit))));
+            }
             // Plans and summaries name sites.
             let name = site.to_string();
             if *masked(&name) == *name {
