@@ -426,7 +426,7 @@ pub trait Administration {
     ///
     /// # Errors
     /// A template is wrong.
-    fn release_migration(&self, cluster: &Cluster<'_>) -> Result<Option<SetupCommand>, SystemError>;
+    fn release_migration(&self, cluster: &Cluster<'_>, host: &Host) -> Result<Option<SetupCommand>, SystemError>;
 
     /// The files that a node gets before its first start, by their path in its data folder.
     ///

@@ -33,15 +33,16 @@ fn a_search_deploys_only_the_nodes_that_change_and_rolls_back() {
 
 #[test]
 fn a_release_can_replace_a_program_and_a_file_after_its_migration() {
-    let table = "programs = { './services.py' = './next.py' }, settings.bug = 'new', migrate = ['echo', 'to {{ settings.bug }}']";
+    let table = "programs = { './services.py' = './next.py' }, settings.bug = 'new', migrate = ['sh', '-c', 'echo to {{ settings.bug }} $(cat mode)']";
     let Some(project) = Project::with_upgrade(table) else { return };
     project.edit("services.toml", "role = [", "file = [{ path = 'mode', content = '{{ settings.bug }}' }]\nrole = [");
+    project.run_with("upgrade", "target = 'n3'", "").expect_error(255, &["./next.py", "no such file"]);
     let next = project.read("services.py").replace("release {RELEASE}", "release 3 in mode {open('mode').read()}");
     project.write("next.py", &next);
     project.run_with("upgrade", "target = 'n3'", "").expect_code(0);
     assert_eq!([2, 3].map(|node| project.releases(node)), ["1", "13"]);
     assert!(project.logged(3, "release ")[1].contains("in mode new"));
-    assert!(project.read("results/latest/nodes/n2/faults.log").contains("to new"));
+    assert!(project.read("results/latest/nodes/n2/faults.log").contains("to new new"));
 }
 
 #[test]
@@ -55,6 +56,8 @@ fn a_finding_names_the_release_of_each_node() {
 fn a_release_that_changes_nothing_is_an_error() {
     for (table, error) in [
         ("", "changes no node"),
+        ("settings.release = '1'", "changes no node"),
+        ("programs = { './services.py' = './services.py' }", "changes no node"),
         ("settings.colour = 'red'", "colour"),
         ("programs = { server = 'next' }", "no process has this word"),
         ("services.api.image = 'api:2'", "no such service or role with an image"),
@@ -63,4 +66,11 @@ fn a_release_that_changes_nothing_is_an_error() {
         let Some(project) = Project::with_upgrade(table) else { return };
         project.run(&format!("{TEST} {TIMED}")).expect_error(254, &["in [upgrade]", error]);
     }
+}
+
+#[test]
+fn no_deploy_counts_if_the_run_begins_in_the_next_release() {
+    let Some(project) = Project::with_upgrade("settings.release = '2'") else { return };
+    project.run_with("upgrade", "target = 'n3'", "--set release=2").expect_error(254, &["changes no node"]);
+    project.run(&format!("{TEST} --scenario deploys --set release=2")).expect_error(254, &["deploys"]);
 }

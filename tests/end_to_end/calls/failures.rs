@@ -49,15 +49,25 @@ fn each_failure_has_its_effect_on_both_ends() {
 }
 
 #[test]
+fn a_caller_times_out_although_the_callee_closes_the_connection() {
+    let Some(project) = Project::new() else { return };
+    project.edit("services.py", r#"{"Release": RELEASE}"#, r#"{"Connection": "close"}"#);
+    assert_eq!(project.fail_one("timeout", "POST", "").0, "TimeoutError");
+}
+
+#[test]
 fn replies_get_lost_in_tls_but_no_status_is_invented() {
     let Some(project) = Project::new().filter(|_| has(&["openssl"])) else { return };
     let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout store.key -out store.crt \
                    -days 3650 -subj /CN=store -addext subjectAltName=DNS:store.example.com";
     let created = Command::new("openssl").args(request.split_whitespace()).current_dir(project.0.path()).output();
     assert!(created.unwrap().status.success());
-    project.run_with("call:lost-reply=1-20@>store", ALL, "--set tls=true").expect_code(0);
-    let handled = project.logged(1, "handled ");
-    assert!(project.failed_attempts().iter().any(|(value, _)| handled.contains(value)));
+    project.edit("services.py", "{body.decode()}", "{path}={body.decode()}");
+    for failure in ["lost-reply", "cut-reply"] {
+        project.run_with(&format!("call:{failure}=1-10@>store"), ALL, "--set tls=true").expect_code(0);
+        let (handled, failed) = (project.logged(1, "handled "), project.failed_attempts());
+        assert!(!failed.is_empty() && failed.iter().all(|(value, _)| handled.contains(value)), "{failure}: {failed:?}");
+    }
     project.run_with("call:error-after", ALL, "--set tls=true").expect_printed(2, &["no such call was made"]);
 }
 
@@ -93,7 +103,11 @@ fn a_caller_crashes_just_before_or_just_after_its_call() {
 #[test]
 fn a_search_finds_a_retry_that_is_not_idempotent_and_keeps_it() {
     let Some(project) = Project::new() else { return };
-    project.run(&format!("{TEST} --scenario calls --count 2")).expect_printed(0, &["calls among them"]);
+    project.edit("services.py", "handled {body.decode()}", "only the store logs this");
+    let passed = project.run(&format!("{TEST} --scenario calls --count 2 --out passed"));
+    passed.expect_printed(0, &["calls among them"]);
+    let summary = project.read("passed/latest/summary.json");
+    assert!(summary.contains("log:TimeoutError") && !summary.contains("log:only the store"), "{summary}");
     let found = project.run(&format!("{TEST} --scenario calls --count 4 --set bug=retries --shrink-time 0s"));
     found.expect_printed(
         1,
@@ -105,6 +119,13 @@ fn a_search_finds_a_retry_that_is_not_idempotent_and_keeps_it() {
     project.run("test kept.toml --threads 1 --shrink-time 0s").expect_code(1);
     project.edit("services.py", "3 if BUG", "1 if BUG");
     project.run("test kept.toml --threads 1").expect_code(0);
+}
+
+#[test]
+fn a_site_with_an_unknown_role_is_rejected() {
+    let Some(project) = Project::new() else { return };
+    project.run_with("call:late=>stor", ALL, "").expect_error(254, &["names stor, but the roles are: api, store"]);
+    project.run_with("kill", "when = 'call:ap>store POST'", "").expect_error(254, &["names ap,"]);
 }
 
 #[test]

@@ -390,7 +390,11 @@ impl Description {
     pub(crate) fn add_compose_file(&mut self, folder: &Path, name: &str) -> Result<(), DescriptionError> {
         let malformed = |problem: String| DescriptionError::Malformed { path: name.into(), problem };
         let Some(path) = self.compose.clone() else {
-            return if self.services.is_empty() { Ok(()) } else { Err(malformed("[services] needs `compose`".into())) };
+            return if self.services.is_empty() {
+                Ok(())
+            } else {
+                Err(malformed("[services] needs `compose`; without it, use [[role]]".into()))
+            };
         };
         if !self.processes.is_empty() || !self.roles.is_empty() {
             return Err(malformed(

@@ -43,7 +43,8 @@ fn nested_fields(parent: &Table) -> Vec<(Vec<String>, String)> {
 
 fn is_valid_after_move(mut root: Table, path: &[String], field: &str) -> bool {
     let Some(value) = table_at(&mut root, path).and_then(|table| table.remove(field)) else { return false };
-    root.insert(field.into(), value);
+    // If the top level has the field too, the mistake may be there.
+    root.entry(field).or_insert(value);
     root.try_into::<Description>().is_ok()
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rashomon_nemesis::FaultKind;
-use rashomon_system::is_version;
+use rashomon_system::{Settings, is_version};
 use rashomon_template::command_line;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -74,6 +74,19 @@ impl Description {
         Some(&release.services.get(name).filter(|_| process.image.is_some())?.image)
     }
 
+    /// The release without the entries that a run with these settings has from its start.
+    pub(crate) fn changes_of(&self, release: &Release, settings: &Settings) -> Release {
+        let mut changes = release.clone();
+        changes.settings.retain(|name, value| settings.get(name) != Some(value));
+        changes.programs.retain(|old, new| old != new);
+        let is_new_image = |process: &Process| self.image_in(release, process) != process.image.as_ref();
+        let is_new = |image: &String| {
+            self.processes.iter().any(|it| self.image_in(release, it) == Some(image) && is_new_image(it))
+        };
+        changes.services.retain(|_, service| is_new(&service.image));
+        changes
+    }
+
     /// Whether the nodes of a role need a restart for a release. `None` stands for the nodes of a description without roles.
     pub(crate) fn is_changed_by(&self, release: &Release, role: Option<&Role>) -> bool {
         let name = role.map(|role| role.name.as_str());
@@ -128,18 +141,19 @@ impl Description {
         {
             return Err(format!("{} has no version {version:?}: name one of `install.versions`", self.name));
         }
-        let settings = rashomon_system::Settings::from_iter(release.settings.clone());
+        let settings = Settings::from_iter(release.settings.clone());
         settings.check(&self.name, &self.declared_settings()).map_err(|error| error.to_string())
     }
 
     pub(crate) fn check_upgrade(&self) -> Result<(), String> {
         let Some(release) = &self.upgrade else { return Ok(()) };
         self.check_release(release)?;
+        let release = &self.changes_of(release, &self.default_settings().map_err(|error| error.to_string())?);
         let is_deployed =
             |role: &Role| self.allows(role, FaultKind::Upgrade) && self.is_changed_by(release, Some(role));
         if self.roles.iter().any(is_deployed) || (self.roles.is_empty() && self.is_changed_by(release, None)) {
             return Ok(());
         }
-        Err("it changes no node that may get the fault upgrade: name a setting that a process uses, a program or an image".into())
+        Err("it changes no node that may get the fault upgrade: name a new value of a setting that a process uses, a program or an image".into())
     }
 }

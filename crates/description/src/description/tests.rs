@@ -38,6 +38,13 @@ fn a_top_level_field_at_the_end_of_the_file_is_named() {
 }
 
 #[test]
+fn a_wrong_top_level_field_is_not_blamed_on_a_table_with_the_same_field() {
+    let text = format!("migrate = 'a b'\n{WHOLE}[upgrade]\nmigrate = ['a']\n");
+    let error = catalog().parse(&text, "valkey.toml").unwrap_err().to_string();
+    assert!(error.contains("list of words") && !error.contains("top-level"), "{error}");
+}
+
+#[test]
 fn mistakes_are_reported_with_the_file_and_the_line() {
     let unknown_field = problem_without("port = 6379", "port = 6379\nprot = 1");
     assert!(unknown_field.starts_with("valkey.toml does not describe a system"), "{unknown_field}");

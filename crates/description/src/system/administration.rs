@@ -115,8 +115,8 @@ impl Administration for DescribedSystem {
         self.plan_of_next_release(plan)
     }
 
-    fn release_migration(&self, cluster: &Cluster<'_>) -> Result<Option<SetupCommand>, SystemError> {
-        self.migration_to_release(cluster)
+    fn release_migration(&self, cluster: &Cluster<'_>, host: &Host) -> Result<Option<SetupCommand>, SystemError> {
+        self.migration_to_release(cluster, host)
     }
 
     fn files(&self, cluster: &Cluster<'_>, host: &Host) -> Result<BTreeMap<String, String>, SystemError> {

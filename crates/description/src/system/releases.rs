@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use rashomon_core::NodeId;
 use rashomon_nemesis::FaultKind;
-use rashomon_system::{Cluster, Deploy, Plan, SetupCommand, SystemError, SystemRef, split_version};
+use rashomon_system::{Cluster, Deploy, Host, Plan, SetupCommand, SystemError, SystemRef, split_version};
 
 use super::DescribedSystem;
 use crate::description::{Release, Role};
@@ -28,8 +28,9 @@ impl DescribedSystem {
     pub(super) fn deploy_of(&self, plan: &Plan) -> Option<Deploy> {
         let description = &self.description;
         let release = self.release_of(plan)?;
+        let changes = description.changes_of(&release, &plan.settings);
         let mut nodes = match replaced_binary(plan) {
-            None => self.nodes_with(plan, |role| description.is_changed_by(&release, role)),
+            None => self.nodes_with(plan, |role| description.is_changed_by(&changes, role)),
             Some((name, _)) => self.nodes_with(plan, |role| is_own(role) && description.runs_program(name, role)),
         };
         if nodes.is_empty() && replaced_binary(plan).is_some() {
@@ -76,13 +77,15 @@ impl DescribedSystem {
         Ok(next)
     }
 
-    pub(super) fn migration_to_release(&self, cluster: &Cluster<'_>) -> Result<Option<SetupCommand>, SystemError> {
+    pub(super) fn migration_to_release(
+        &self,
+        cluster: &Cluster<'_>,
+        host: &Host,
+    ) -> Result<Option<SetupCommand>, SystemError> {
         let Some(release) = self.release_of(cluster.plan).filter(|release| !release.migrate.is_empty()) else {
             return Ok(None);
         };
-        let deployed = self.deploy_of(cluster.plan).map(|deploy| deploy.nodes).unwrap_or_default();
-        let Some(node) = deployed.first() else { return Ok(None) };
-        self.migration(cluster, &cluster.hosts[node.index()], &release.migrate)
+        self.migration(cluster, host, &release.migrate)
     }
 }
 

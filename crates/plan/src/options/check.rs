@@ -2,7 +2,7 @@
 //!
 //! An option works, or it is an error. A run that ignores one would pass without testing what the user asked for.
 
-use rashomon_nemesis::{Event, FaultKind, ScheduleError};
+use rashomon_nemesis::{Event, Fault, FaultKind, ScheduleError};
 use rashomon_workloads::WorkloadRef;
 
 use super::TestOptions;
@@ -253,6 +253,28 @@ fn check_deploy(plan: &Plan) -> Result<(), PlanError> {
     Ok(())
 }
 
+/// Rejects a site such as `>payment` if no role has that name.
+fn check_call_sites(plan: &Plan) -> Result<(), PlanError> {
+    let mut sites = Vec::new();
+    for entry in &plan.schedule().entries {
+        if let Fault::Call(call) = &entry.fault {
+            sites.push(&call.fault.site);
+        }
+        if let Some(Event::Call { site, .. }) = entry.when.as_ref().map(|when| &when.event) {
+            sites.push(site);
+        }
+    }
+    let roles = plan.roles();
+    for site in sites {
+        let ends = site.split(' ').next().and_then(|first_word| first_word.split_once('>')).unwrap_or_default();
+        if let Some(name) = [ends.0, ends.1].into_iter().find(|name| !name.is_empty() && !roles.contains_key(*name)) {
+            let names = Vec::from_iter(roles.into_keys()).join(", ");
+            return impossible(format!("the site `{site}` names {name}, but the roles are: {names}"));
+        }
+    }
+    Ok(())
+}
+
 /// Rejects options that have no effect with the faults and the nodes of this plan.
 pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
     plan.check_limits().or_else(|problem| impossible(format!("the run is not possible: {problem}")))?;
@@ -279,6 +301,7 @@ pub(super) fn check_plan(plan: Plan) -> Result<Plan, PlanError> {
         return impossible(format!("{option}: {name} does not say which node leads; add `leader` to its description"));
     }
     check_deploy(&plan)?;
+    check_call_sites(&plan)?;
     let guarantees = plan.guarantees();
     if let (Some(level), true) = (guarantees.consistency, plan.workload.all_checks(&guarantees).is_empty()) {
         return impossible(format!(

@@ -19,6 +19,12 @@ use super::setup::{node_command, prepare_node, run_step};
 /// The file beside the log of a node with the output of the commands of faults.
 pub(super) const FAULT_LOG: &str = "faults.log";
 
+#[derive(Clone, Copy)]
+enum Release {
+    First,
+    Next,
+}
+
 /// Its methods block, so they must not be called by a task.
 pub(crate) struct Administrator {
     plan: Plan,
@@ -58,22 +64,29 @@ impl Administrator {
         let version = plan.system_version().filter(|version| Some(version) != self.plan.system_version().as_ref());
         let name = version.or(self.plan.deploy().map(|deploy| deploy.name)).unwrap_or_default();
         if !self.has_migrated {
-            let cluster = Cluster { plan, hosts: &self.hosts, folder: &self.folder };
-            let step = administration(plan)?.release_migration(&cluster).map_err(|error| system_error(&error))?;
-            self.run(sandbox, step.map(FaultStep::Command).as_slice()).context("migrating to the next release")?;
+            self.migrate(sandbox).context("migrating to the next release")?;
             self.has_migrated = true;
         }
-        let old_files = self.files(node)?;
-        self.upgraded.insert(node);
-        self.install_release(sandbox, node, &old_files)?;
+        self.install(sandbox, node, Release::Next)?;
         Ok(format!("{node} starts {name} from now on"))
+    }
+
+    /// While the migration runs, its node has the files of the next release.
+    fn migrate(&mut self, sandbox: &Sandbox) -> Result<()> {
+        let Some(plan) = &self.upgraded_plan else { return Ok(()) };
+        let Some(node) = self.plan.deploy().and_then(|deploy| deploy.nodes.first().copied()) else { return Ok(()) };
+        let cluster = Cluster { plan, hosts: &self.hosts, folder: &self.folder };
+        let step = administration(plan)?.release_migration(&cluster, &self.hosts[node.index()]);
+        let Some(step) = step.map_err(|error| system_error(&error))? else { return Ok(()) };
+        self.install(sandbox, node, Release::Next)?;
+        let result = self.run(sandbox, &[FaultStep::Command(step)]);
+        self.install(sandbox, node, Release::First)?;
+        result
     }
 
     /// Undoes that, except for the migration.
     pub(super) fn roll_back(&mut self, sandbox: &Sandbox, node: NodeId) -> Result<String> {
-        let old_files = self.files(node)?;
-        self.upgraded.remove(&node);
-        self.install_release(sandbox, node, &old_files)?;
+        self.install(sandbox, node, Release::First)?;
         Ok(format!("{node} starts the old release from now on"))
     }
 
@@ -83,7 +96,12 @@ impl Administrator {
     }
 
     /// A file that is the same in both releases stays as it is: the server may have changed it.
-    fn install_release(&self, sandbox: &Sandbox, node: NodeId, old_files: &BTreeMap<String, String>) -> Result<()> {
+    fn install(&mut self, sandbox: &Sandbox, node: NodeId, release: Release) -> Result<()> {
+        let old_files = self.files(node)?;
+        match release {
+            Release::First => self.upgraded.remove(&node),
+            Release::Next => self.upgraded.insert(node),
+        };
         let host = &self.hosts[node.index()];
         for (path, content) in self.files(node)?.iter().filter(|(path, new)| old_files.get(*path) != Some(new)) {
             replace_durably(&host.data, path, content).with_context(|| format!("writing {path} of {node}"))?;
