@@ -98,7 +98,7 @@ fn a_campaign_passes_if_all_verdicts_are_as_expected() {
     assert!(output.stdout.contains("passed: 2 combinations (2 passed); 6 runs"), "{}", output.stdout);
     let summary = campaign.summary();
     let [valid, invalid] = &summary["combinations"].as_array().unwrap()[..] else { panic!("{summary}") };
-    assert_eq!((&summary["schema_version"], &summary["outcome"]), (&5.into(), &"passed".into()));
+    assert_eq!((&summary["schema_version"], &summary["outcome"]), (&6.into(), &"passed".into()));
     assert_eq!((&valid["verdict"], &valid["runs"]["valid"]), (&"valid".into(), &3.into()));
     assert_eq!((&invalid["verdict"], &invalid["outcome"]), (&"invalid".into(), &"passed".into()));
     let run = &invalid["first_failure"];

@@ -71,3 +71,18 @@ fn an_openapi_document_that_would_lose_arguments_is_rejected() {
         project.run("init --from api.yaml").expect_error(254, &[error]);
     }
 }
+
+#[test]
+fn a_driver_with_a_costly_start_runs_less_often() {
+    let Some(project) = Project::new() else { return };
+    let tests = "test = [{ command = ['python3', '-S', './driver.py'], when = 'parallel' }]\nrole = [";
+    project.edit("services.toml", "role = [", tests);
+    let starts = |calls: u32| {
+        let request = "socket.create_connection(('store', 9000))";
+        project.write("driver.py", &format!("import socket\nfor _ in range({calls}): open(__file__).read()\n{request}"));
+        project.run(&format!("{TEST} {TIMED} --workload test-commands --nemesis none")).expect_code(2);
+        project.read("results/latest/history.jsonl").matches("\"invoke\"").count()
+    };
+    let (cheap, costly) = (starts(0), starts(2_000));
+    assert!(costly > 0 && cheap > 2 * costly, "{cheap} and {costly}");
+}
