@@ -81,7 +81,7 @@ fn the_error_for_another_format_names_its_writer() {
             &format!(r#""plan_version": {version}, "rashomon_version": "9.9.9""#),
         );
         assert!(text.contains(&format!("it has plan_version {version},")), "{text}");
-        assert!(text.contains("reads only 3 to 6; it was created by rashomon 9.9.9"), "{text}");
+        assert!(text.contains("reads only 3 to 7; it was created by rashomon 9.9.9"), "{text}");
     }
 }
 
