@@ -79,7 +79,8 @@ fn a_driver_with_a_costly_start_runs_less_often() {
     project.edit("services.toml", "role = [", tests);
     let starts = |calls: u32| {
         let request = "socket.create_connection(('store', 9000))";
-        project.write("driver.py", &format!("import socket\nfor _ in range({calls}): open(__file__).read()\n{request}"));
+        project
+            .write("driver.py", &format!("import socket\nfor _ in range({calls}): open(__file__).read()\n{request}"));
         project.run(&format!("{TEST} {TIMED} --workload test-commands --nemesis none")).expect_code(2);
         project.read("results/latest/history.jsonl").matches("\"invoke\"").count()
     };
