@@ -138,7 +138,8 @@ pub fn split_call_site(site: &str) -> (&str, &str, &str) {
 #[must_use]
 pub fn site_has(site: &str, text: &str) -> bool {
     let is_whole = |(start, _): (usize, &str)| {
-        let (before, after) = (&site[..start], &site[start + text.len()..]);
+        let before = &site[..start];
+        let after = &site[start + text.len()..];
         let has_start = before.is_empty() || before.ends_with([' ', '>']) || text.starts_with('>');
         let has_end = after.is_empty() || after.starts_with([' ', '>']) || text.ends_with('>');
         has_start && has_end

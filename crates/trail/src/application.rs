@@ -109,7 +109,8 @@ impl Journey<'_> {
     fn mixed_releases(&self) -> Option<Circumstance> {
         let tracer = self.tracer;
         let mut roles = BTreeSet::new();
-        let (mut old, mut new) = (None, None);
+        let mut old = None;
+        let mut new = None;
         for (_, message) in self.messages() {
             let Some((node, time)) = message.receiver.zip(message.read_ns) else { continue };
             let Some(role) = tracer.events.roles.0.get(&node) else { continue };

@@ -43,7 +43,9 @@ pub(crate) fn http_calls(events: &Events) -> Vec<HttpCall<'_>> {
         let has_arrived = message.arrived_ns.is_some();
         if let Some(head) = Head::of_request(bytes) {
             last_calls.insert((message.source, message.destination), calls.len());
-            let (parts, bytes, responses) = (vec![event], bytes.clone(), Vec::new());
+            let parts = vec![event];
+            let bytes = bytes.clone();
+            let responses = Vec::new();
             calls.push(HttpCall { parts, head, bytes, callee: receiver, has_arrived, responses });
         } else if let Some(index) = last_calls.get(&(message.source, message.destination)) {
             calls[*index].add_to_request(event, bytes, has_arrived);

@@ -65,7 +65,8 @@ impl<'a> Tracer<'a> {
             _ => Some((event, event.content()?.decoded())),
         };
         let carriers = events.list.iter().filter(|event| !is_assertion(event)).filter_map(with_bytes).collect();
-        let (faults, calls) = (fault_intervals(history), http_calls(events));
+        let faults = fault_intervals(history);
+        let calls = http_calls(events);
         Self { history, events, faults, carriers, calls, application: Application::default() }
     }
 

@@ -65,7 +65,8 @@ fn replies_get_lost_in_tls_but_no_status_is_invented() {
     project.edit("services.py", "{body.decode()}", "{path}={body.decode()}");
     for failure in ["lost-reply", "cut-reply"] {
         project.run_with(&format!("call:{failure}=1-10@>store"), ALL, "--set tls=true").expect_code(0);
-        let (handled, failed) = (project.logged(1, "handled "), project.failed_attempts());
+        let handled = project.logged(1, "handled ");
+        let failed = project.failed_attempts();
         assert!(!failed.is_empty() && failed.iter().all(|(value, _)| handled.contains(value)), "{failure}: {failed:?}");
     }
     project.run_with("call:error-after", ALL, "--set tls=true").expect_printed(2, &["no such call was made"]);

@@ -202,7 +202,8 @@ fn with_retries(client: Box<dyn Client>, plan: &Plan, config: &ClientConfig, nod
     let targets = [config.assigned_node, next.index()];
     let number = config.number;
     let rng = Rng::stream(plan.seed, &format!("retries {number}"));
-    let (plan, nodes) = (plan.clone(), nodes.clone());
+    let plan = plan.clone();
+    let nodes = nodes.clone();
     let connect = move |index: usize| {
         let config = client_config(&plan, number, NodeId(index as u16 + 1), &nodes, Arc::new(NeverPaused));
         plan.system.client(&plan, &config)

@@ -56,7 +56,8 @@ impl RetryingClient {
         // An attempt without a response stays open, and may still take effect during the next one.
         let now = Instant::now();
         let second_at = if is_concurrent { now } else { now + deadline.saturating_duration_since(now) / 2 };
-        let (is_due, is_needless) = (Notify::new(), Notify::new());
+        let is_due = Notify::new();
+        let is_needless = Notify::new();
         let first = async {
             let outcome = self.first.call(call, deadline).await;
             let is_unknown = matches!(outcome, Outcome::Info(_));

@@ -123,7 +123,8 @@ impl Supervisor {
             self.end_turn(id, CALLS_PER_TURN);
             return Some(after(now, pause));
         }
-        let (host, process) = (thread.host, thread.process);
+        let host = thread.host;
+        let process = thread.process;
         if !self.is_under_test(host) {
             if process != self.first {
                 self.network.traffic.note_system_call(self.processes.get(&process)?.ancestor);
