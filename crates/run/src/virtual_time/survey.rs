@@ -1,12 +1,12 @@
 //! Tells a search which sites a run has reached during which activity, and which of them its faults have hit.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_core::{CallFailure, NodeId, Time};
 use rashomon_nemesis::{FaultKind, Site};
 use rashomon_rules::{Activity, Period, periods};
 use rashomon_supervisor::SiteVisit;
-use rashomon_system::FinishedRun;
+use rashomon_system::{FinishedRun, PlayedRound};
 use rashomon_verdict::statistics::{FaultInterval, fault_intervals};
 use serde::{Deserialize, Serialize};
 
@@ -90,16 +90,15 @@ impl Survey {
         let activities = BTreeSet::from_iter(periods.iter().map(|period| &period.activity));
         let mut survey = Self::default();
         for (site, visits) in &visits.0 {
-            let hits = visits.iter().filter_map(|visit| hit(visit, site, &faults, &periods));
             if matches!(site, Site::Call(_)) {
-                survey.sightings.push(sighting_of_call(site, visits));
-                survey.hits.extend(hits.map(|hit| Hit { activities: [Activity::Load].into(), ..hit }));
+                survey.sightings.extend(sightings_of_call(site, visits, &periods, &run.observed.rounds));
+                survey.hits.extend(visits.iter().filter_map(|visit| hit_of_call(visit, site, &faults, &periods)));
                 continue;
             }
             for activity in &activities {
                 survey.sightings.extend(sighting(activity, &periods, site, visits));
             }
-            survey.hits.extend(hits);
+            survey.hits.extend(visits.iter().filter_map(|visit| hit(visit, site, &faults, &periods)));
             if matches!(site, Site::File(_)) {
                 survey.writing_nodes.extend(visits.iter().map(node_of));
             }
@@ -146,18 +145,49 @@ fn sighting(activity: &Activity, all_periods: &[Period], site: &Site, visits: &[
     })
 }
 
-/// Calls count as a part of the load at any time, because a worker may make them long after a request.
-fn sighting_of_call(site: &Site, visits: &[SiteVisit]) -> Sighting {
-    Sighting {
-        activity: Activity::Load,
-        site: site.clone(),
-        periods: 1,
-        seen: 1,
-        seen_at_own_node: 0,
-        visits: visits.len() as u32,
-        delay_ms: 0,
-        calls: visits.iter().map(|visit| visit.calls).max().unwrap_or(1),
+fn sightings_of_call(site: &Site, visits: &[SiteVisit], periods: &[Period], rounds: &[PlayedRound]) -> Vec<Sighting> {
+    let mut by_activity = BTreeMap::<&Activity, Vec<(usize, &SiteVisit)>>::new();
+    for visit in visits {
+        let (activity, number) = match cause_of_call(visit, periods) {
+            Some(index) => (&periods[index].activity, index),
+            // A worker may call long after a request, so a whole round is one period of load.
+            None => (&Activity::Load, rounds.partition_point(|round| round.started_at <= visit.at).max(1)),
+        };
+        by_activity.entry(activity).or_default().push((number, visit));
     }
+    let sighting = |(activity, during): (&Activity, Vec<(usize, &SiteVisit)>)| {
+        let count = match activity {
+            Activity::Load => rounds.len().max(1),
+            _ => periods.iter().filter(|period| period.activity == *activity).count(),
+        };
+        let seen = BTreeSet::from_iter(during.iter().map(|(number, _)| number)).len() as u32;
+        Sighting {
+            activity: activity.clone(),
+            site: site.clone(),
+            periods: count as u32,
+            seen,
+            seen_at_own_node: seen,
+            visits: visits.len() as u32,
+            delay_ms: 0,
+            calls: during.iter().map(|(_, visit)| visit.calls).max().unwrap_or(1),
+        }
+    };
+    by_activity.into_iter().map(sighting).collect()
+}
+
+/// The index of the caller's latest recovery or command, if that is still going on. All other calls count as load.
+fn cause_of_call(visit: &SiteVisit, periods: &[Period]) -> Option<usize> {
+    let caller = node_of(visit);
+    periods.iter().rposition(|period| {
+        let makes_calls = matches!(period.activity, Activity::Recovery | Activity::Command(_));
+        makes_calls && period.node == Some(caller) && period.includes(caller, visit.at)
+    })
+}
+
+fn hit_of_call(visit: &SiteVisit, site: &Site, faults: &[FaultInterval], periods: &[Period]) -> Option<Hit> {
+    let hit = hit(visit, site, faults, periods)?;
+    let activity = cause_of_call(visit, periods).map_or(Activity::Load, |index| periods[index].activity.clone());
+    Some(Hit { activities: [activity].into(), ..hit })
 }
 
 /// Most sites of such a period belong to the election, and a wait for them in another repair would be in vain.

@@ -64,7 +64,9 @@ impl Targets {
             let failed = map.failed_pairs.iter().filter(|(failed, _)| failed == site);
             let failed_faults = BTreeSet::from_iter(failed.map(|(_, fault)| *fault));
             for entry in &of_site.activities {
-                let weight = chance_to_reach(of_site, entry, settings) * rarity(of_site, entry, map.runs);
+                // No random fault fails a call, so the frequent ones need aimed faults as much as the rare ones.
+                let rarity = if matches!(site, Site::Call(_)) { 1.0 } else { rarity(of_site, entry, map.runs) };
+                let weight = chance_to_reach(of_site, entry, settings) * rarity;
                 targets.push(Target {
                     site: site.clone(),
                     entry: entry.clone(),
@@ -109,19 +111,20 @@ impl Targets {
         })
     }
 
-    pub(crate) fn has_calls(&self) -> bool {
-        self.0.iter().any(|target| matches!(target.site, Site::Call(_)))
+    pub(crate) fn has_calls(&self, activity: &Activity) -> bool {
+        self.0.iter().any(|target| matches!(target.site, Site::Call(_)) && target.entry.activity == *activity)
     }
 
     /// Like [`Self::aim`], for calls. `factor` returns how much a pair matters, or 0 if it is impossible.
     pub(crate) fn aim_at_call(
         &mut self,
+        activity: &Activity,
         faults: &[SiteFault],
         factor: impl Fn(&str, SiteFault) -> f64,
         rng: &mut Rng,
     ) -> Option<CallAim> {
         let mut pairs = Vec::new();
-        for (index, target) in self.0.iter().enumerate() {
+        for (index, target) in self.0.iter().enumerate().filter(|(_, target)| target.entry.activity == *activity) {
             let Site::Call(site) = &target.site else { continue };
             pairs.extend(
                 faults.iter().map(|fault| ((index, site, *fault), target.weight_with(*fault) * factor(site, *fault))),

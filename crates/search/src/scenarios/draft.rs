@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
 
-use rashomon_core::{HoldSites, NodeId, Rng};
+use rashomon_core::{CallRole, HoldSites, NodeId, Rng};
 use rashomon_nemesis::rounds::{Delay, FaultName, Round, RoundStep};
 use rashomon_nemesis::{
     CountedOperations, Event, ExactFault, ExactTargets, FaultKind, NodeGroup, NodeSelector, Schedule, ScheduleOptions,
@@ -48,6 +48,8 @@ pub(super) struct MaintenanceCommand {
     name: String,
     pub(super) fault: FaultName,
     pub(super) needs_leader: bool,
+    /// Those that can run it.
+    pub(super) nodes: Vec<NodeId>,
 }
 
 impl MaintenanceCommand {
@@ -177,6 +179,12 @@ impl Draft {
         self.selection(name).map(FaultName)
     }
 
+    /// The number of servers, without those of external roles. A storage engine on S3 is a single server, too.
+    pub(super) fn own_servers(&self) -> usize {
+        let roles = self.plan.system.abilities().configuration.call_roles(&self.plan);
+        usize::from(self.servers) - roles.values().filter(|role| is_external(role)).count()
+    }
+
     /// The maintenance commands that a round may run.
     pub(super) fn commands(&self) -> Vec<MaintenanceCommand> {
         let mut commands = Vec::new();
@@ -185,7 +193,8 @@ impl Draft {
             if let Some(fault) = self.allowed_fault(&format!("custom:{name}"))
                 && (self.knows_leader || !needs_leader)
             {
-                commands.push(MaintenanceCommand { name: name.clone(), fault, needs_leader });
+                let nodes = allowed.nodes.iter().copied().collect();
+                commands.push(MaintenanceCommand { name: name.clone(), fault, needs_leader, nodes });
             }
         }
         commands
@@ -420,6 +429,10 @@ impl Draft {
             !self.has_named_faults && plan.faults.kinds.iter().any(|kind| kind.shuts_down_nodes());
         Ok(())
     }
+}
+
+pub(super) fn is_external(role: &CallRole) -> bool {
+    !role.errors.is_empty()
 }
 
 pub(crate) fn only(node: NodeId) -> ExactTargets {

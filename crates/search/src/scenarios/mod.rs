@@ -49,7 +49,7 @@ pub static ALL: [Scenario; 13] = [
 pub(crate) const TIMED: Scenario = Scenario::new(
     "timed",
     "independent faults at random times, under a steady load",
-    |draft| match draft.servers {
+    |draft| match draft.own_servers() {
         // There it also aims faults at rare events inside the servers.
         _ if draft.is_in_process() => 90,
         1 => 25,
@@ -87,6 +87,8 @@ pub(crate) enum Focus {
     Replication,
     /// A node only needs a snapshot if the thresholds are small, and its transfer only has parts if the values are large.
     Repairs,
+    /// A server only flushes or compacts its data in another service if its thresholds are small.
+    Calls,
 }
 
 impl Scenario {

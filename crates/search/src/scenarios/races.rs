@@ -17,7 +17,7 @@ const MAX_KILLS: u64 = 3;
 const DOWN_MS: u64 = 10;
 
 fn weight(draft: &Draft) -> u32 {
-    match draft.servers {
+    match draft.own_servers() {
         _ if !draft.allows(FaultKind::Hold) => 0,
         // The next write to a register hides a lost one, but lists and sets keep the evidence.
         1 if draft.plan.workload == REGISTER => 40,

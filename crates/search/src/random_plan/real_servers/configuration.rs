@@ -91,11 +91,12 @@ pub(super) fn with_safe_settings(
 ) -> TestOptions {
     let configuration = options.system.abilities().configuration;
     let is_about_files = scenario.focus == Focus::Files;
-    let is_about_elections = scenario.timing.is_none() && !is_about_files && scenario.focus != Focus::Repairs;
+    let is_about_elections =
+        scenario.timing.is_none() && matches!(scenario.focus, Focus::Elections | Focus::Replication);
     let is_about_races = scenario.timing.is_some_and(|timing| timing.is_about_races);
     let are_all_small = stream(seed, "thresholds").chance(match scenario.timing {
         None if scenario.focus == Focus::Repairs => SMALL_PERCENT_FOR_REPAIRS,
-        None if scenario.focus == Focus::Replication => SMALL_PERCENT_FOR_REPLICATION,
+        None if matches!(scenario.focus, Focus::Replication | Focus::Calls) => SMALL_PERCENT_FOR_REPLICATION,
         None => SMALL_PERCENT_WITH_ROUNDS,
         Some(_) if is_about_races => SMALL_PERCENT_FOR_RACES,
         Some(_) => SMALL_PERCENT,

@@ -40,7 +40,7 @@ const WRITE_TIME: Delay = Delay::Ms(30);
 const REJOIN_TIME: Delay = Delay::FailoverPercent(200);
 
 fn weight(draft: &Draft) -> u32 {
-    match draft.servers {
+    match draft.own_servers() {
         _ if !draft.is_in_virtual_time() || !Mix::is_possible(draft) => 0,
         // Locks store little, and their clients mostly wait.
         1 if draft.plan.workload.has_leases() => 25,
