@@ -158,7 +158,8 @@ impl Shared {
             has_declared_reason: rule.is_some_and(|rule| !rule.log_texts.is_empty()),
         };
         if !is_fatal && !is_restarted && !is_worker {
-            if background == BackgroundProcess::PossibleWorker {
+            // Virtual time sees these exits despite `trace = false`, with which the user has declared them normal.
+            if background == BackgroundProcess::PossibleWorker && !command.is_untraced {
                 self.record_possible_worker(exit, replacement);
             } else {
                 self.record_helper(&exit.name, status);

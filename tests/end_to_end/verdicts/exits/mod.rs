@@ -171,6 +171,8 @@ fn a_worker_that_fails_without_a_socket_or_a_stack_trace_is_noticed() {
             run.expect_verdict("unknown", 2);
             expect_listed(&run, "it may be a worker");
         }
+        let untraced = Project::new(&format!("nodes = 1\ntrace = false\n{}", process("background-of-server")));
+        untraced.without_faults(environment).expect_verdict("valid", 0);
     }
 }
 
