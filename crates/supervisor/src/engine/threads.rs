@@ -36,6 +36,7 @@ pub(super) struct Process {
     /// Whether its program has called `accept`.
     pub(super) has_accepted: bool,
     pub(super) origin: Origin,
+    pub(super) created_at: Time,
     /// When it was created or last loaded a program.
     pub(super) started_at: Time,
     /// That of all its threads, also of those that have ended.
@@ -106,6 +107,7 @@ impl Process {
             ports: BTreeSet::new(),
             has_accepted: false,
             origin: Origin::default(),
+            created_at: Time::ZERO,
             started_at: Time::ZERO,
             processor_time: Time::ZERO,
             signalfd_mask: 0,
@@ -170,6 +172,7 @@ impl Supervisor {
                 vfork_parent: is_vfork.then_some(parent),
                 ports: inherited.ports.clone(),
                 origin: inherited.origin.of_child(inherited.has_accepted && parent_process != self.first),
+                created_at: self.clock.now(),
                 started_at: self.clock.now(),
                 signalfd_mask: inherited.signalfd_mask,
                 vdso: inherited.vdso,

@@ -1,6 +1,7 @@
 //! Replaces the content of the files in `/dev` and `/proc` that differ between runs. See proc(5).
 
 use nix::libc;
+use nix::unistd::Pid;
 use rashomon_control::HostId;
 use rashomon_tracee::procfs::{self, STATE_FIELD};
 use rashomon_tracee::{Mapping, page_bytes};
@@ -10,6 +11,7 @@ use super::kernel_settings::kernel_setting;
 use super::machine::{FREE_MEMORY_BYTES, TOTAL_MEMORY_BYTES};
 use super::{Action, Call, File, Handled, Supervisor, errno_of};
 use crate::arch::PROCESSOR_LINES;
+use crate::engine::clock::{NS_PER_SECOND, TICK, nanoseconds};
 use crate::engine::memory::{Buffers, MAX_BYTES};
 use crate::isolation::core_list;
 
@@ -38,14 +40,6 @@ const STATUS_LINES: [&str; 14] = [
     "Name", "Umask", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads", "SigBlk", "SigIgn", "SigCgt", "CapInh", "CapPrm",
     "CapEff",
 ];
-
-/// `btime` is the wall clock minus the monotonic clock, in seconds.
-const MACHINE_STAT: &str = "\
-ctxt 0
-btime 1799999000
-processes 1
-procs_running 1
-";
 
 const PROCESS_IO: &str = "\
 rchar: 0
@@ -83,13 +77,13 @@ impl Supervisor {
     fn proc_file(&mut self, host: HostId, path: &str) -> Option<String> {
         let (folder, name) = path.rsplit_once('/')?;
         if folder.ends_with(|last: char| last.is_ascii_digit()) && !folder.starts_with("/proc/sys/") {
-            return process_file(name, path, self.options.cores());
+            return process_file(name, path, self.options.cores(), self.start_in_ticks(folder));
         }
         if folder.ends_with("/pressure") {
             return Some(String::new());
         }
         Some(match name {
-            "stat" => machine_stat(self.options.cores()),
+            "stat" => machine_stat(self.options.cores(), self.wall_offset_ns(host) / NS_PER_SECOND.cast_signed()),
             "meminfo" => meminfo(),
             "cpuinfo" => cpuinfo(&procfs::read(path), self.options.cores())?,
             "loadavg" => "0.00 0.00 0.00 1/100 100\n".into(),
@@ -103,12 +97,19 @@ impl Supervisor {
             _ => return kernel_setting(path),
         })
     }
+
+    /// When the process with this folder in `/proc` was created. Programs compare that with a lock file, to notice a reused id.
+    fn start_in_ticks(&self, folder: &str) -> u64 {
+        let id = folder.split('/').find_map(|name| name.parse().ok()).map(Pid::from_raw);
+        let process = id.and_then(|id| self.processes.get(&id));
+        process.map_or(0, |process| process.created_at.0 / nanoseconds(TICK))
+    }
 }
 
 /// A file in the folder of a process or of a thread.
-fn process_file(name: &str, path: &str, cores: u32) -> Option<String> {
+fn process_file(name: &str, path: &str, cores: u32, start_in_ticks: u64) -> Option<String> {
     Some(match name {
-        "stat" => process_stat(&procfs::read(path))?,
+        "stat" => process_stat(&procfs::read(path), start_in_ticks)?,
         "status" => process_status(&procfs::read(path), cores),
         "statm" => format!("{pages} {pages} 0 0 0 0 0\n", pages = PROCESS_BYTES / page_bytes()),
         "schedstat" => "0 0 0\n".into(),
@@ -134,7 +135,7 @@ fn dirty_mappings(maps: &str) -> String {
 }
 
 /// The real line without its counters, times and sizes.
-fn process_stat(real: &str) -> Option<String> {
+fn process_stat(real: &str, start_in_ticks: u64) -> Option<String> {
     let (id_and_name, real_fields) = real.rsplit_once(')')?;
     let mut fields: Vec<String> = Vec::new();
     for (number, value) in (STATE_FIELD..).zip(real_fields.split_ascii_whitespace()) {
@@ -143,7 +144,8 @@ fn process_stat(real: &str) -> Option<String> {
             STATE_FIELD if value != "Z" => "S".into(),
             // Page faults, processor times and the priority are between these.
             FLAGS..=NICE => "0".into(),
-            START_TIME | WAIT_CHANNEL | PROCESSOR | IO_DELAY..=CHILDREN_GUEST_TIME | EXIT_CODE => "0".into(),
+            START_TIME => start_in_ticks.to_string(),
+            WAIT_CHANNEL | PROCESSOR | IO_DELAY..=CHILDREN_GUEST_TIME | EXIT_CODE => "0".into(),
             VIRTUAL_BYTES => PROCESS_BYTES.to_string(),
             RESIDENT_PAGES => (PROCESS_BYTES / page_bytes()).to_string(),
             _ => value.into(),
@@ -176,13 +178,14 @@ fn meminfo() -> String {
     sizes.map(|(name, bytes)| format!("{name}: {} kB\n", bytes / KIB)).concat()
 }
 
-fn machine_stat(cores: u32) -> String {
+/// `boot_time` is in seconds since 1970.
+fn machine_stat(cores: u32, boot_time: i64) -> String {
     const NO_TIMES: &str = "0 0 0 0 0 0 0 0 0 0";
     let mut text = format!("cpu  {NO_TIMES}\n");
     for core in 0..cores {
         text += &format!("cpu{core} {NO_TIMES}\n");
     }
-    text + MACHINE_STAT
+    text + &format!("ctxt 0\nbtime {boot_time}\nprocesses 1\nprocs_running 1\n")
 }
 
 /// Each core is a processor of its own, as `cpuid` reports it.

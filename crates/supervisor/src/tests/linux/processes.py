@@ -27,6 +27,19 @@ def check_children_are_awaited():
     os.kill(child, signal.SIGKILL)
 
 
+def check_a_process_shows_when_it_was_created():
+    before = time.time()
+    child = subprocess.Popen(["sleep", str(HOUR)])
+    after = time.time()
+    with open(f"/proc/{child.pid}/stat") as process, open("/proc/stat") as machine:
+        ticks = int(process.read().rpartition(")")[2].split()[19])
+        boot_time = int(re.search(r"btime (\d+)", machine.read())[1])
+    child.kill()
+    child.wait()
+    # The time of the boot is rounded down to seconds.
+    show(before - 2 < boot_time + ticks / os.sysconf("SC_CLK_TCK") <= after)
+
+
 def check_a_clone_exits():
     call.clone(CLONE_THREAD)
     # Both processes print the same line.
