@@ -11,6 +11,7 @@ FOLDER = Path(__file__).resolve().parent
 ROOT = FOLDER.parents[1]
 REAL_SYSTEMS = tomllib.loads((ROOT / "tools/real-bugs/bugs.toml").read_text())
 BLIND_SYSTEMS = tomllib.loads((ROOT / "tools/real-bugs/blind.toml").read_text())
+SECOND_BLIND_SYSTEMS = tomllib.loads((ROOT / "tools/real-bugs/second-blind-test/searches.toml").read_text())
 HUNTED_SYSTEMS = tomllib.loads((ROOT / "tools/real-bugs/hunt.toml").read_text())
 PLANTED_SYSTEMS = tomllib.loads((FOLDER / "planted/bugs.toml").read_text())
 RACES = tomllib.loads((FOLDER / "races/bugs.toml").read_text())
@@ -20,6 +21,7 @@ SIMULATION_BUDGET_S = 30
 RACE_BUDGET_S = 20
 REAL_BUDGET_S = 600
 HUNT_BUDGET_S = 1200
+BLIND_TRIES = 2
 DEPTH_BUGS = ["rocksdb-9922", "openraft-1113", "hashicorp-raft-697"]
 DEPTH_BUDGET_S = 180
 DEPTH_TRIES = 3
@@ -87,9 +89,9 @@ def real_cases(systems):
             yield control
 
 
-def hunt_cases():
-    for name, arguments in HUNTED_SYSTEMS.items():
-        yield Case(f"hunt-{name}", arguments.split(), HUNT_BUDGET_S, bugs=[], targets=[], needs_installation=True)
+def cases_without_targets(suite, systems, budget_s, tries=1):
+    for name, arguments in systems.items():
+        yield Case(f"{suite}-{name}", arguments.split(), budget_s, bugs=[], targets=[], needs_installation=True, tries=tries)
 
 
 def catalog(server):
@@ -99,7 +101,8 @@ def catalog(server):
     suites["races"] = list(race_cases())
     suites["real"] = list(real_cases(REAL_SYSTEMS))
     suites["blind"] = list(real_cases(BLIND_SYSTEMS))
-    suites["hunt"] = list(hunt_cases())
+    suites["second-blind"] = list(cases_without_targets("second-blind", SECOND_BLIND_SYSTEMS, REAL_BUDGET_S, BLIND_TRIES))
+    suites["hunt"] = list(cases_without_targets("hunt", HUNTED_SYSTEMS, HUNT_BUDGET_S))
     cases = [case for suite in suites.values() for case in suite]
     by_bug = {bug: [replace(case, targets=[bug])] for case in cases if not case.is_control for bug in case.targets}
     by_name = by_bug | {case.name: [case] for case in cases}
