@@ -55,5 +55,9 @@ func (libraryLog) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte("compaction failed")) && !bytes.Contains(line, []byte("context canceled")) {
 		exitUnlessDiskFailed(string(line))
 	}
+	// Out-of-order samples make this warning long, frequent and harmless.
+	if bytes.Contains(line, []byte("Overlapping blocks found")) {
+		return len(line), nil
+	}
 	return os.Stderr.Write(line)
 }

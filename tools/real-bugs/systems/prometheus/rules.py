@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import lru_cache
-from itertools import islice
+from itertools import chain, islice
 
 import rashomon
 from history import History, Request, Sample, selects
@@ -12,14 +11,9 @@ from history import History, Request, Sample, selects
 MAX_VIOLATIONS = 5
 
 
-@lru_cache(maxsize=1)
-def load(path: str) -> History:
-    return History(path)
-
-
 def history_of(checkpoint: rashomon.Checkpoint) -> History:
     # `checkpoint.operations()` has neither the invocations nor the faults.
-    return load(checkpoint._history)
+    return History(checkpoint._history)
 
 
 def describe(query: Request, series: int, time: int) -> str:
@@ -53,7 +47,7 @@ def find_proof(history: History, query: Request, series: int, time: int, sample:
     return None
 
 
-def missing_samples(history: History, sources: tuple[str, ...]) -> Iterator[str]:
+def missing_samples(history: History) -> Iterator[str]:
     # A sample that may be missing only needs another look after a query has returned it.
     excused: set[tuple[int, int]] = set()
     for query in history.queries:
@@ -62,8 +56,6 @@ def missing_samples(history: History, sources: tuple[str, ...]) -> Iterator[str]
             samples, found = history.samples[series], times_of(query, series)
             if excused:
                 excused.difference_update((series, time) for time in found)
-            if query.value["source"] not in sources:
-                continue
             for time in sorted({time for time in samples if start <= time <= end}.difference(found)):
                 sample = samples[time]
                 if sample.attempts[0].begin > query.begin or (series, time) in excused:
@@ -125,24 +117,16 @@ def is_isolated(sample: Sample, query: Request) -> bool:
     return not (sample.is_late and query.result["allows_disorder"])
 
 
+# Each invariant costs a process, so there are only two.
 @rashomon.invariant("committed samples stay")
 def committed_samples_stay(checkpoint: rashomon.Checkpoint) -> list[str]:
-    return list(islice(missing_samples(history_of(checkpoint), ("live",)), MAX_VIOLATIONS))
-
-
-@rashomon.invariant("snapshots and read-only databases are complete")
-def copies_are_complete(checkpoint: rashomon.Checkpoint) -> list[str]:
-    return list(islice(missing_samples(history_of(checkpoint), ("snapshot", "read-only")), MAX_VIOLATIONS))
+    return list(islice(missing_samples(history_of(checkpoint)), MAX_VIOLATIONS))
 
 
 @rashomon.invariant("deleted and uncommitted samples are absent")
 def others_are_absent(checkpoint: rashomon.Checkpoint) -> list[str]:
-    return list(islice(unexpected_samples(history_of(checkpoint)), MAX_VIOLATIONS))
-
-
-@rashomon.invariant("commits are isolated")
-def commits_are_isolated(checkpoint: rashomon.Checkpoint) -> list[str]:
-    return list(islice(broken_isolation(history_of(checkpoint)), MAX_VIOLATIONS))
+    history = history_of(checkpoint)
+    return list(islice(chain(unexpected_samples(history), broken_isolation(history)), MAX_VIOLATIONS))
 
 
 rashomon.main()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/prometheus/model/labels"
 )
@@ -20,7 +21,19 @@ const (
 
 var paddingBytes = integerSetting("LABEL_BYTES")
 
+// From numbers to `labels.Labels`, because long ones are slow to make.
+var knownLabels sync.Map
+
 func labelsOf(series int64) labels.Labels {
+	known, exists := knownLabels.Load(series)
+	if !exists {
+		known = newLabels(series)
+		knownLabels.Store(series, known)
+	}
+	return known.(labels.Labels)
+}
+
+func newLabels(series int64) labels.Labels {
 	pairs := []string{"__name__", "metric_" + strconv.FormatInt(series%metricCount, 10), numberLabel, strconv.FormatInt(series, 10)}
 	if series%2 == 1 {
 		pairs = append(pairs, "odd", "yes")

@@ -23,18 +23,18 @@ CHURN_TICKS = 12
 DISTANCES_IN_TICKS = (3, 10, 30, 100)
 # A run uses one value of each list, so that rare combinations of requests get runs of their own.
 CHANCES = {
-    "erase": (0.008, 0.015, 0.04),
-    "maintain": (0.008, 0.02, 0.04),
-    "reopen": (0, 0.005, 0.02),
-    "snapshot": (0, 0, 0.005),
-    "read-only": (0, 0, 0.005),
+    "erase": (0.02, 0.05),
+    "maintain": (0.02, 0.05),
+    "reopen": (0, 0.01, 0.03),
+    "snapshot": (0, 0, 0.01),
+    "read-only": (0, 0, 0.01),
     "late": (0, 0.1, 0.3),
     "stale": (0, 0.03, 0.2),
     "rollback": (0, 0.05),
     "pause": (0, 0.05, 0.3),
     "jump": (0, 0, 0.01),
 }
-QUERY_CHANCE = 0.25
+QUERY_CHANCE = 0.1
 REPEAT_CHANCE = 0.5
 PAUSES_MS = (1, 10, 60)
 TASKS = (
