@@ -29,6 +29,7 @@ type answer struct {
 	Retained       int64 `json:"retained"`
 	AllowsDisorder bool  `json:"allows_disorder"`
 	CoversLate     bool  `json:"covers_late"`
+	IsComplete     bool  `json:"is_complete"`
 }
 
 func newAnswer(request queryRequest) *answer {
@@ -40,6 +41,7 @@ func newAnswer(request queryRequest) *answer {
 		Retained:       max(retention-blockRange, 0),
 		AllowsDisorder: outOfOrderWindow > 0,
 		CoversLate:     true,
+		IsComplete:     true,
 	}
 }
 
@@ -75,7 +77,9 @@ func (a *answer) add(series int64, found sample) {
 	expected := sampleAt(series, time)
 	if !found.hasValueOf(expected) {
 		a.report("values", "series %d has %v at %d, instead of %v", series, found, time, expected)
-	} else if storesStarts && found.start != expected.start {
+	}
+	// The read-only database has no option for start times.
+	if storesStarts && a.request.Source != "read-only" && found.start != expected.start {
 		a.report("starts", "series %d has the start %d at %d, instead of %d", series, found.start, time, expected.start)
 	}
 }

@@ -60,9 +60,7 @@ class History:
             events = [json.loads(line) for line in lines if line.endswith("\n")]
         for moment, event in enumerate(events):
             if event["process"] == "nemesis":
-                if event["f"] == "power":
-                    begin, _ = self.outages.get(event["fault"], (moment, inf))
-                    self.outages[event["fault"]] = (begin, moment if event["phase"] == "end" else inf)
+                self.add_fault_event(event, moment)
             elif event["type"] == "invoke":
                 running[event["process"]] = Request(event["f"], event["value"], None, moment, inf)
             else:
@@ -72,6 +70,16 @@ class History:
                     self.requests.append(request._replace(result=event.get("result"), end=end))
         self.requests += running.values()
         self.requests.sort(key=lambda request: request.begin)
+
+    def add_fault_event(self, event: dict[str, Any], moment: int) -> None:
+        # A disk fault with failing syncs ends with a power loss.
+        has_failing_syncs = event["f"] == "disk" and event.get("detail", "").startswith(
+            ("syncs fail", "one sync fails")
+        )
+        if event["phase"] == "begin" and (event["f"] == "power" or has_failing_syncs):
+            self.outages[event["fault"]] = (moment, inf)
+        elif event["phase"] == "end" and event["fault"] in self.outages:
+            self.outages[event["fault"]] = (self.outages[event["fault"]][0], moment)
 
     def newest_time(self, moment: float) -> int:
         """The time of the newest sample that was sent before this moment."""

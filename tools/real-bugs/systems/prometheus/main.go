@@ -10,13 +10,18 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 
 	"github.com/prometheus/prometheus/tsdb"
 )
 
-const dataFolder = "db"
+const (
+	dataFolder      = "db"
+	zeroedFileError = "invalid magic number 0"
+)
 
 // A client that gives up must not cancel its request halfway.
 var ctx = context.Background()
@@ -34,9 +39,26 @@ type database struct {
 
 func (d *database) open() {
 	db, err := tsdb.Open(dataFolder, logger, nil, newOptions(), nil)
+	if err != nil && strings.HasSuffix(err.Error(), zeroedFileError) && strings.Contains(err.Error(), "chunks_head") {
+		log.Print("discarding the head: ", err)
+		discardHead()
+		db, err = tsdb.Open(dataFolder, logger, nil, newOptions(), nil)
+	}
 	exitOn(err)
 	d.db = db
 	d.references.Clear()
+}
+
+// discardHead is the manual's last resort. Unless the power has failed, rules.py reports the lost samples.
+func discardHead() {
+	// The damaged folder goes last, so that the next start continues after a crash.
+	for _, pattern := range []string{"chunk_snapshot.*", "wbl", "wal", "chunks_head"} {
+		paths, err := filepath.Glob(filepath.Join(dataFolder, pattern))
+		exitOn(err)
+		for _, path := range paths {
+			exitOn(os.RemoveAll(path))
+		}
+	}
 }
 
 func handle[Request, Response any](pattern string, handler func(Request) (Response, error)) {

@@ -54,6 +54,8 @@ func newOptions() *tsdb.Options {
 	options.MaxBlockChunkSegmentSize = integerSetting("CHUNK_SEGMENT_BYTES")
 	options.BlockReloadInterval = time.Duration(integerSetting("RELOAD_S")) * time.Second
 	options.CompactionDelay = time.Duration(integerSetting("COMPACTION_DELAY_MS")) * time.Millisecond
+	options.EnableDelayedCompaction = isOn("RANDOM_DELAY")
+	options.NoLockfile = !isOn("LOCK_FILE")
 	options.EnableOverlappingCompaction = isOn("OVERLAPPING_COMPACTION")
 	options.StaleSeriesCompactionThreshold = staleThreshold
 	options.UseUncachedIO = isOn("UNCACHED_IO")
@@ -82,11 +84,16 @@ func newOptions() *tsdb.Options {
 	if floatEncoding() == "xor2" {
 		options.FloatChunkEncoding = chunkenc.EncXOR2
 	}
-	// Only some versions have this field.
-	if field := reflect.ValueOf(options).Elem().FieldByName("XOR2EncodingAllowed"); field.IsValid() {
-		field.SetBool(storesStarts || setting("FLOAT_ENCODING") != "xor")
-	}
+	setIfPresent(options, "XOR2EncodingAllowed", storesStarts || setting("FLOAT_ENCODING") != "xor")
+	setIfPresent(options, "EnableCommitStats", isOn("COMMIT_STATS"))
 	return options
+}
+
+// setIfPresent is for the options that only some versions have.
+func setIfPresent(options *tsdb.Options, name string, value bool) {
+	if field := reflect.ValueOf(options).Elem().FieldByName(name); field.IsValid() {
+		field.SetBool(value)
+	}
 }
 
 // logOptions lets a search list the options that it has never varied.

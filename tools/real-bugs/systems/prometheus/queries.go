@@ -72,6 +72,16 @@ func readClosed(found *answer) error {
 	if err != nil {
 		return err
 	}
+	blocks, err := db.Blocks()
+	if err != nil {
+		return errors.Join(err, db.Close())
+	}
+	for _, block := range blocks {
+		// Next to a block of out-of-order, stale or selected samples, version 0.317.1 skips a part of the WAL.
+		if len(block.Meta().Compaction.Hints) > 0 {
+			found.IsComplete = isOn("STRICT_READ_ONLY")
+		}
+	}
 	return errors.Join(found.read(db), db.Close())
 }
 

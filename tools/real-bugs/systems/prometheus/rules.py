@@ -51,6 +51,8 @@ def missing_samples(history: History) -> Iterator[str]:
     # A sample that may be missing only needs another look after a query has returned it.
     excused: set[tuple[int, int]] = set()
     for query in history.queries:
+        if not query.result["is_complete"]:
+            continue
         start, end = query.value["from"], query.value["to"]
         for series in query.value["series"] or list(history.samples):
             samples, found = history.samples[series], times_of(query, series)
