@@ -23,7 +23,7 @@ CHURN_TICKS = 12
 DISTANCES_IN_TICKS = (3, 10, 30, 100)
 # A run uses one value of each list, so that rare combinations of requests get runs of their own.
 CHANCES = {
-    "erase": (0.02, 0.05),
+    "erase": (0, 0.02, 0.05),
     "maintain": (0.02, 0.05),
     "reopen": (0, 0.01, 0.03),
     "snapshot": (0, 0, 0.01),
@@ -34,6 +34,7 @@ CHANCES = {
     "pause": (0, 0.05, 0.3),
     "jump": (0, 0, 0.01),
 }
+FIRST_USE_TICKS = 25
 QUERY_CHANCE = 0.1
 REPEAT_CHANCE = 0.5
 PAUSES_MS = (1, 10, 60)
@@ -52,12 +53,20 @@ class Traffic:
         self.chances = {name: rng.choice(values) for name, values in CHANCES.items()}
         self.tasks = rng.sample(TASKS, rng.randint(1, len(TASKS)))
         self.tick = 0
+        self.used: set[str] = set()
         self.sent: list[tuple[int, int]] = []
         self.silent_until: dict[int, int] = {}
         self.may_have_restarted = False
 
     def happens(self, name: str) -> bool:
         return self.rng.random() < self.chances[name]
+
+    def is_due(self, name: str) -> bool:
+        """A run is `unknown` if it has never sent one of the operations."""
+        is_due = self.happens(name) or (self.tick >= FIRST_USE_TICKS and name not in self.used)
+        if is_due:
+            self.used.add(name)
+        return is_due
 
     def distance(self) -> int:
         return self.rng.randint(1, self.rng.choice(DISTANCES_IN_TICKS))
@@ -128,11 +137,11 @@ class Traffic:
         for source in ("snapshot", "read-only"):
             if self.happens(source):
                 return self.query(EVERYTHING, source)
-        if self.happens("erase"):
+        if self.is_due("erase"):
             return rashomon.Call("erase", "", self.selection())
         if self.happens("reopen"):
             return rashomon.Call("maintain", "", {"task": "reopen"})
-        if self.happens("maintain"):
+        if self.is_due("maintain"):
             return rashomon.Call("maintain", "", {"task": self.rng.choice(self.tasks)})
         return self.commit()
 
