@@ -24,6 +24,12 @@ target/goleveldb-%: goleveldb/go.mod goleveldb/main.go
 	$(COPY_SOURCES) && go mod edit -require github.com/syndtr/goleveldb@v$* && $(GO_BUILD)
 	touch $@
 
+# The application expects Litestream itself beside it, with the suffix `.cli`.
+target/litestream-%: litestream/go.mod $(wildcard litestream/*.go)
+	$(COPY_SOURCES) && go mod edit -require github.com/benbjohnson/litestream@v$* && $(GO_BUILD)
+	cd $@.sources && CGO_ENABLED=0 go build -mod=mod -buildvcs=false -trimpath -o ../$(@F).cli github.com/benbjohnson/litestream/cmd/litestream
+	touch $@
+
 # raft-boltdb 2.3.1 needs a package that is missing from the metrics library of hashicorp/raft 1.8.
 target/hashicorp-raft-1.8.%: GO_EDITS = -require github.com/hashicorp/raft-boltdb/v2@v2.3.0
 target/hashicorp-raft-%: hashicorp-raft/go.mod hashicorp-raft/main.go hashicorp-raft/store.go

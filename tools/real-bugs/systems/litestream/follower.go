@@ -1,0 +1,63 @@
+// A read-only copy that `litestream restore -f` keeps up to date.
+
+package main
+
+import (
+	"errors"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	followerFolder = "follower"
+	followerPath   = followerFolder + "/copy.db"
+	// A follower exits while the replica is empty.
+	followerDelay = 1500 * time.Millisecond
+	// A follower can't resume if retention has overtaken it, so an operator would then begin again.
+	exitsBeforeRestore = 2
+	// A follower that fails releases its lock a moment before it exits.
+	exitTime = time.Second
+)
+
+type follower struct {
+	service
+	// The process that has applied a transaction from after its start, and so repaired what a crash has left.
+	recovered atomic.Pointer[process]
+}
+
+func newFollower() *follower {
+	f := &follower{}
+	f.arguments = []string{"restore", "-f", "-follow-interval", setting("FOLLOW_INTERVAL"), "-o", followerPath, setting("REPLICA_URL")}
+	f.prepare = func(exits int) {
+		if exits > 0 && exits%exitsBeforeRestore == 0 {
+			discard(followerFolder)
+		}
+		exitOn(os.MkdirAll(followerFolder, 0o700))
+	}
+	return f
+}
+
+func (f *follower) read() (*contents, error) { return readFile(followerPath) }
+
+func (f *follower) check() (any, error) {
+	p := f.process()
+	if p == nil {
+		return "skipped", nil
+	}
+	wasRecovered := f.recovered.Load() == p
+	found, err := f.read()
+	if errors.Is(err, errDamaged) && wasRecovered {
+		time.Sleep(exitTime)
+		if p.isRunning() && f.process() == p {
+			return nil, violation(ruleFollower, "%v", err)
+		}
+	}
+	if err != nil {
+		return "unavailable", nil
+	}
+	if found.head() > p.started.UnixMicro() {
+		f.recovered.Store(p)
+	}
+	return found.head(), nil
+}
