@@ -22,7 +22,7 @@ const (
 	// A file may get its time before its pages are read.
 	timeSlack = 2 * time.Second
 	// Restores cost most of the CPU time, and some clients do nothing else.
-	restoreGap = 2 * time.Second
+	restoreGap = 3 * time.Second
 )
 
 func checkRestore(ctx context.Context, target point) (*contents, error) {
@@ -77,7 +77,7 @@ func (a *app) checkPoint(ctx context.Context, kind string) (any, error) {
 	} else if kind == "time" {
 		target, latest = point{time: synced.time.Add(timePrecision)}, synced.time.Add(timeSlack)
 		// Without the files of level 0, a restore may end at any earlier file.
-		if setting("RETENTION") == "true" {
+		if setting("RETENTION") != "off" {
 			earliest = 0
 		}
 	}

@@ -37,8 +37,8 @@ func (c *contents) head() int64 {
 
 func (c *contents) has(id int64) bool { return id == 0 || slices.Contains(c.ids, id) }
 
-func readFile(path string) (*contents, error) {
-	db, err := sql.Open("sqlite", "file:"+path+"?mode=ro&_pragma=busy_timeout(2000)")
+func readFile(path, options string) (*contents, error) {
+	db, err := sql.Open("sqlite", "file:"+path+"?mode=ro&"+options)
 	if err != nil {
 		return nil, err
 	}

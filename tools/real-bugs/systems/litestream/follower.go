@@ -38,7 +38,9 @@ func newFollower() *follower {
 	return f
 }
 
-func (f *follower) read() (*contents, error) { return readFile(followerPath) }
+func (f *follower) read() (*contents, error) {
+	return readFile(followerPath, "_pragma=busy_timeout(2000)")
+}
 
 func (f *follower) check() (any, error) {
 	p := f.process()

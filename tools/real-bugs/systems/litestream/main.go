@@ -47,7 +47,7 @@ func exitOn(err error) {
 
 // violation logs a line that ../litestream.toml lists in `fail_on_log`, and the evidence below it.
 func violation(rule, format string, values ...any) error {
-	log.Printf("violation: %s\n    %s", rule, fmt.Sprintf(format, values...))
+	log.Printf("violation: %s\nevidence: %s", rule, fmt.Sprintf(format, values...))
 	return errors.New(rule)
 }
 
@@ -71,6 +71,7 @@ func (a *app) route() {
 		}
 		return a.source.write(request.PathValue("kind"))
 	})
+	handle("POST /operate", func(context.Context, *http.Request) (any, error) { return a.operate(), nil })
 	handle("POST /checkpoint", func(context.Context, *http.Request) (any, error) { return a.checkpoint() })
 	handle("POST /sync", func(ctx context.Context, _ *http.Request) (any, error) { return a.sync(ctx) })
 	handle("GET /restore", func(ctx context.Context, _ *http.Request) (any, error) {

@@ -53,15 +53,14 @@ func isUnavailable(err error) bool {
 
 // restoreAndRead returns errUnrestorable if the same error repeats although S3 works.
 func restoreAndRead(ctx context.Context, target point) (*contents, error) {
-	// Outside of the data folder, so that faults don't aim at these files.
-	folder := fmt.Sprintf("/tmp/restore-%d-%d", os.Getpid(), restores.Add(1))
-	defer os.RemoveAll(folder)
-	path := folder + "/app.db"
+	// Outside of the data folder, so that disk faults spare it.
+	path := fmt.Sprintf("/tmp/check-%d-%d", os.Getpid(), restores.Add(1))
+	defer os.Remove(path)
 	previous := ""
 	for repeats := 1; ; repeats++ {
 		err := restore(ctx, target, path)
 		if err == nil {
-			return readFile(path)
+			return readFile(path, "immutable=1")
 		}
 		if ctx.Err() != nil || callFailure.MatchString(err.Error()) || isUnavailable(err) && target != (point{}) {
 			return nil, err

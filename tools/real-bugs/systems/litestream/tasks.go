@@ -4,7 +4,10 @@ package main
 
 import (
 	"context"
+	"log"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -35,6 +38,27 @@ func (a *app) tasks() map[string]func() error {
 	}
 }
 
+var operatorTasks = map[string][]string{
+	"restarts":  {"restart", "kill-litestream", "kill-litestream", "suspend", "register", "once", "restart-follower"},
+	"disasters": {"lose-disk", "lose-disk", "reset", "roll-back", "idle"},
+	"any":       slices.Sorted(maps.Keys((*app)(nil).tasks())),
+}
+
+// operate begins a task in the background, and returns its name.
+func (a *app) operate() string {
+	names := operatorTasks[setting("OPERATOR")]
+	if len(names) == 0 || !a.maintenance.TryLock() {
+		return "skipped"
+	}
+	name := oneOf(names...)
+	go func() {
+		defer a.maintenance.Unlock()
+		log.Print("task: ", name)
+		_ = a.tasks()[name]()
+	}()
+	return name
+}
+
 func stayDown() { time.Sleep(rand.N(maxDowntime)) }
 
 // checkNow looks at the replica before another sync can repair it. A violation is in the log.
@@ -56,9 +80,8 @@ func (a *app) withoutDaemon(signal syscall.Signal, action func()) error {
 // A reset gives up the earlier points: https://litestream.io/reference/reset/
 func (a *app) reset() {
 	a.promises.beginEpoch()
-	for command("reset", "-config", configPath, absolute(sourcePath)).Run() != nil {
-		time.Sleep(restartDelay)
-	}
+	// An error only leaves files that the next start has to cope with.
+	_ = command("reset", "-config", configPath, absolute(sourcePath)).Run()
 }
 
 func (a *app) replicateOnce() {
