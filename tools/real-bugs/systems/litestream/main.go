@@ -80,9 +80,9 @@ func (a *app) route() {
 		}
 		return a.checkLatest(ctx)
 	})
-	handle("POST /restore/{target}", func(ctx context.Context, request *http.Request) (any, error) {
-		return a.checkPoint(ctx, request.PathValue("target"))
-	})
+	for _, kind := range []string{"txid", "time", "stored"} {
+		handle("POST /restore-"+kind, func(ctx context.Context, _ *http.Request) (any, error) { return a.checkPoint(ctx, kind) })
+	}
 	handle("POST /read-follower", func(context.Context, *http.Request) (any, error) { return a.follower.check() })
 	handle("GET /lag/replica", func(ctx context.Context, _ *http.Request) (any, error) {
 		return a.lag(func() (*contents, error) { return checkRestore(ctx, point{}) })

@@ -53,8 +53,8 @@ func isUnavailable(err error) bool {
 
 // restoreAndRead returns errUnrestorable if the same error repeats although S3 works.
 func restoreAndRead(ctx context.Context, target point) (*contents, error) {
-	// Outside of the data folder, so that disk faults spare it.
-	path := fmt.Sprintf("/tmp/check-%d-%d", os.Getpid(), restores.Add(1))
+	// Outside of the data folder, so that disk faults spare it. The time avoids what a crash has left.
+	path := fmt.Sprintf("/tmp/check-%d-%d", time.Now().UnixMicro(), restores.Add(1))
 	defer os.Remove(path)
 	previous := ""
 	for repeats := 1; ; repeats++ {
