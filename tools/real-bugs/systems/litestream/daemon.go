@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"time"
 )
@@ -33,7 +34,10 @@ type controlResponse struct {
 }
 
 func newDaemon() *service {
-	return &service{arguments: []string{"replicate", "-config", configPath}, prepare: func(int) { _ = os.Remove(setting("SOCKET")) }}
+	return &service{
+		command: func() *exec.Cmd { return command("replicate", "-config", configPath) },
+		prepare: func(int) { _ = os.Remove(setting("SOCKET")) },
+	}
 }
 
 func absolute(path string) string {

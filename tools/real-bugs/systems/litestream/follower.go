@@ -1,15 +1,23 @@
-// A read-only copy that `litestream restore -f` keeps up to date.
+// A read-only copy that a restore in follow mode keeps up to date.
 
 package main
 
 import (
+	"context"
 	"errors"
+	"log"
 	"os"
+	"os/exec"
+	"os/signal"
 	"sync/atomic"
+	"syscall"
 	"time"
+
+	"github.com/benbjohnson/litestream"
 )
 
 const (
+	followArgument = "follow"
 	followerFolder = "follower"
 	followerPath   = followerFolder + "/copy.db"
 	// A follower exits while the replica is empty.
@@ -28,7 +36,7 @@ type follower struct {
 
 func newFollower() *follower {
 	f := &follower{}
-	f.arguments = []string{"restore", "-f", "-follow-interval", setting("FOLLOW_INTERVAL"), "-o", followerPath, setting("REPLICA_URL")}
+	f.command = func() *exec.Cmd { return program(os.Args[0], followArgument) }
 	f.prepare = func(exits int) {
 		if exits > 0 && exits%exitsBeforeRestore == 0 {
 			discard(followerFolder)
@@ -36,6 +44,20 @@ func newFollower() *follower {
 		exitOn(os.MkdirAll(followerFolder, 0o700))
 	}
 	return f
+}
+
+// follow is `litestream restore -f`, but exits with success: errors are by design, and must not look like crashes.
+// It needs a process of its own, because file locks don't work within one.
+func follow() {
+	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer cancel()
+	interval, err := time.ParseDuration(setting("FOLLOW_INTERVAL"))
+	exitOn(err)
+	options := litestream.NewRestoreOptions()
+	options.OutputPath, options.Follow, options.FollowInterval = followerPath, true, interval
+	if err := litestream.NewReplicaWithClient(nil, replicaClient()).Restore(ctx, options); err != nil {
+		log.Print("the follower ends: ", err)
+	}
 }
 
 func (f *follower) read() (*contents, error) {

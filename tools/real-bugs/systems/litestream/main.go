@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -114,6 +115,10 @@ func (a *app) lag(read func() (*contents, error)) (string, error) {
 }
 
 func main() {
+	if slices.Contains(os.Args[1:], followArgument) {
+		follow()
+		return
+	}
 	// The library logs each step of a restore. SetDefault also redirects the package log.
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	log.SetOutput(os.Stderr)
@@ -122,6 +127,7 @@ func main() {
 	signal.Notify(stop, syscall.SIGTERM)
 
 	a := &app{source: &source{}, promises: loadPromises(), daemon: newDaemon(), follower: newFollower()}
+	exitOn(os.MkdirAll(checkFolder, 0o700))
 	a.openSource()
 	a.daemon.start()
 	if setting("FOLLOW") == "true" {

@@ -27,6 +27,8 @@ var (
 	errUnrestorable = errors.New("each attempt has failed")
 	callFailure     = regexp.MustCompile(`operation error S3|connection reset|broken pipe|unexpected EOF|deadline exceeded|context canceled|timeout`)
 	restores        atomic.Int64
+	// Outside of the data folder, so that disk faults spare it. The time avoids what a crash has left.
+	checkFolder = fmt.Sprintf("/tmp/checks-%d", time.Now().UnixMicro())
 )
 
 // The zero point is the latest one.
@@ -53,8 +55,7 @@ func isUnavailable(err error) bool {
 
 // restoreAndRead returns errUnrestorable if the same error repeats although S3 works.
 func restoreAndRead(ctx context.Context, target point) (*contents, error) {
-	// Outside of the data folder, so that disk faults spare it. The time avoids what a crash has left.
-	path := fmt.Sprintf("/tmp/check-%d-%d", time.Now().UnixMicro(), restores.Add(1))
+	path := fmt.Sprintf("%s/check-%d", checkFolder, restores.Add(1))
 	defer os.Remove(path)
 	previous := ""
 	for repeats := 1; ; repeats++ {

@@ -18,8 +18,10 @@ const (
 	crashSignal = syscall.SIGHUP
 )
 
-func command(arguments ...string) *exec.Cmd {
-	cmd := exec.Command(os.Args[0]+".cli", arguments...)
+func command(arguments ...string) *exec.Cmd { return program(os.Args[0]+".cli", arguments...) }
+
+func program(path string, arguments ...string) *exec.Cmd {
+	cmd := exec.Command(path, arguments...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	return cmd
 }
@@ -41,7 +43,7 @@ func (p *process) isRunning() bool {
 }
 
 type service struct {
-	arguments []string
+	command func() *exec.Cmd
 	// Runs before each start, with the number of exits since the last call of start.
 	prepare func(exits int)
 	mutex   sync.Mutex
@@ -63,7 +65,7 @@ func (s *service) replace(previous *process, exits int) {
 		return
 	}
 	s.prepare(exits)
-	p := &process{cmd: command(s.arguments...), started: time.Now(), exited: make(chan struct{})}
+	p := &process{cmd: s.command(), started: time.Now(), exited: make(chan struct{})}
 	exitOn(p.cmd.Start())
 	s.current = p
 	go func() {
