@@ -71,6 +71,10 @@ target/redb-%: redb/Cargo.toml redb/main.rs $(RUST_MODULES)
 target/pysyncobj-%:
 	python3 -m pip install --quiet --no-deps --target $@ pysyncobj==$*
 
+# Nor have two dependencies of Patroni.
+target/patroni-%:
+	python3 -m pip install --quiet --disable-pip-version-check --target $@ 'patroni[etcd3,psycopg3]==$*'
+
 # The class archive shortens each start of the JVM.
 JDK_CLASSES = $$(dirname $$(realpath $$(which java)))/../lib/classlist
 JRAFT_JARS = server.jar jraft-*.jar bolt-*.jar netty-*.jar protobuf-*.jar disruptor-*.jar rocksdbjni-*.jar

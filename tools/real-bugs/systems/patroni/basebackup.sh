@@ -1,0 +1,2 @@
+#!/bin/sh
+exec "${0%/*}/copy.sh" pg_basebackup "$@"

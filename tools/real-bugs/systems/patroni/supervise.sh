@@ -1,0 +1,14 @@
+#!/bin/sh
+# The service manager of a member. It starts Patroni again if a fault of maintain.py has ended it, and passes on any other exit.
+
+# Patroni gets the signal, too.
+trap 'wait; exit 0' TERM
+
+while true; do
+    rm -f restart-requested
+    python3 -BS "$1" &
+    echo $! > patroni.pid
+    wait $!
+    status=$?
+    [ -e restart-requested ] || exit "$status"
+done
