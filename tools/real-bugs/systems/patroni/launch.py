@@ -9,7 +9,10 @@ from contextlib import suppress
 from typing import Any
 
 import api
+import fast_start
 import markers
+import start_times
+from patroni.__main__ import main as run_patroni
 
 remove_tree = shutil.rmtree
 
@@ -62,10 +65,8 @@ def repair_data() -> None:
 
 
 def main() -> None:
-    # Not at the top, because Patroni's helper processes import this file again.
-    import start_times
-    from patroni.__main__ import main as run_patroni
-
+    fast_start.import_early()
+    fast_start.fork_helpers()
     # The fault `crash-patroni` uses this signal. Rashomon would report an exit by SIGKILL.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     start_times.correct_if_missing()

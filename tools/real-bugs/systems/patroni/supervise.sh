@@ -1,6 +1,8 @@
 #!/bin/sh
 # The service manager of a member. It starts Patroni again if a fault of maintain.py has ended it, and passes on any other exit.
 
+export PATH="$POSTGRES_PROGRAMS:$PATH"
+
 # Patroni gets the signal, too.
 trap 'wait; exit 0' TERM
 
