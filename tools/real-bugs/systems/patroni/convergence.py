@@ -113,7 +113,9 @@ def slots(cluster: Cluster, leader: str) -> Iterator[str]:
         sql = f"select slot_name, {position} >= {mark(leader)} as is_current from pg_replication_slots"
         found = {row["slot_name"]: row["is_current"] for row in database.query(member, sql)}
         followers = {slot_of(replica) for replica in replicas(leader) if upstream(cluster, leader, replica) == member}
-        for name in sorted((permanent | followers) - {slot_of(member)} - found.keys()):
+        # Slots are only promised on members that can become the leader.
+        expected = followers if cluster.tags(member).get("nofailover") else permanent | followers
+        for name in sorted(expected - {slot_of(member)} - found.keys()):
             yield f"{member} lacks the slot {name}"
         for name, is_current in found.items():
             if name not in permanent | of_members:

@@ -17,6 +17,7 @@ COMMAND_TIMEOUT_S = 60
 SCHEDULED_SHARE = 0.25
 SCHEDULE_DELAY_S = 6
 PAUSES_S = [5, 12, 25]
+MIN_CONNECTIONS = 40
 TAGS_FILE = "config/tags.yml"
 TAGS: list[Json] = [
     {},
@@ -81,9 +82,9 @@ def pause_cluster(_: str) -> None:
         markers.remove(markers.PAUSED)
 
 
-def change_mode(member: str, modes: list[Json]) -> None:
+def change_mode(member: str) -> None:
     config = api.Cluster().config
-    other_mode = {"synchronous_mode": random.choice([mode for mode in modes if mode != config["synchronous_mode"]])}
+    other_mode = {"synchronous_mode": True if config["synchronous_mode"] == "quorum" else "quorum"}
     other_count = {"synchronous_node_count": 1 if config["synchronous_node_count"] > 1 else 2}
     request(member, "PATCH /config", random.choice([other_mode, other_count, other_mode | other_count]))
 
@@ -91,12 +92,14 @@ def change_mode(member: str, modes: list[Json]) -> None:
 def reconfigure(member: str) -> None:
     config = api.Cluster().config
     slots = config.get("slots", {})
-    parameters = [
+    parameters: list[Json] = [
         {"work_mem": f"{random.randint(100, 999)}kB"},
         {"shared_buffers": random.choice(["1024kB", "2048kB", "3072kB"])},
-        # An increase would need restarts in a certain order, which faults don't keep.
-        {"max_connections": max(40, config["postgresql"]["parameters"]["max_connections"] - 5)},
     ]
+    # A replica pauses its replay while its value is below that of the primary. An increase would make that common.
+    current = config["postgresql"]["parameters"]
+    if current["synchronous_commit"] != "remote_apply":
+        parameters.append({"max_connections": max(MIN_CONNECTIONS, current["max_connections"] - 5)})
     changes: list[Json] = [
         {"ttl": 20 if config["ttl"] > 20 else 24},
         {"loop_wait": random.choice([2, 4, 10]), "retry_timeout": random.choice([3, 5])},
@@ -128,12 +131,13 @@ COMMANDS: dict[str, Callable[[str], None]] = {
     "crash-patroni": crash_patroni,
     "crash-postgres": crash_postgres,
     "pause-cluster": pause_cluster,
-    "any-mode": lambda member: change_mode(member, [False, True, "quorum"]),
-    "synchronous-mode": lambda member: change_mode(member, [True, "quorum"]),
+    "change-mode": change_mode,
     "reconfigure": reconfigure,
     "retag": retag,
 }
 
+# Rashomon copies a start up to its first output, and a copy must not include a random choice.
+print(*sys.argv[1:], flush=True)
 try:
     COMMANDS[sys.argv[1]](sys.argv[2])
 except OSError as error:

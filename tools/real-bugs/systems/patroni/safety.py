@@ -1,6 +1,5 @@
 """What Patroni promises at every moment. https://patroni.readthedocs.io/en/latest/replication_modes.html"""
 
-import os
 import time
 from collections.abc import Iterator
 from itertools import combinations
@@ -15,7 +14,7 @@ RELOAD_S = 1.0
 # Longer than any `ttl`, which covers a whole cycle with its retries.
 STEP_DOWN_S = 26.0
 # After a longer gap between two checks, a node may have been paused in between.
-MAX_GAP_S = 8.0
+MAX_GAP_S = 9.0
 
 # For each pair of primaries: when it was first seen, and when last.
 overlaps: dict[tuple[str, str], tuple[float, float]] = {}
@@ -24,7 +23,8 @@ overlaps: dict[tuple[str, str], tuple[float, float]] = {}
 def unprotected_commits() -> str | None:
     cluster = api.Cluster()
     leader = cluster.sync.get("leader")
-    names = database.standby_names(leader) if leader and not cluster.config.get("pause") else None
+    is_promised = leader and cluster.config["synchronous_mode"] and not cluster.config.get("pause")
+    names = database.standby_names(leader) if is_promised else None
     if names is None:
         return None
     state = f"{leader} has synchronous_standby_names = '{names}', and /sync is {cluster.texts['sync']}"
@@ -40,7 +40,7 @@ def unprotected_commits() -> str | None:
 
 @rashomon.invariant("a member that may be promoted has all commits")
 def protection(_: Checkpoint) -> Iterator[str]:
-    if os.environ["RASHOMON_SET_MODE"] != "off" and (problem := unprotected_commits()):
+    if problem := unprotected_commits():
         time.sleep(RELOAD_S)
         if unprotected_commits() == problem:
             yield problem
