@@ -28,7 +28,7 @@ def members() -> list[str]:
 def exchange(member: str, kind: bytes, content: bytes) -> list[Json]:
     connection, reader = connections[member]
     connection.sendall(kind + struct.pack("!I", len(content) + 4) + content)
-    rows = []
+    rows: list[Json] = []
     while len(header := reader.read(5)) == 5:
         kind, length = struct.unpack("!cI", header)
         content = reader.read(length - 4)

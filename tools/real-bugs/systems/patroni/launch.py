@@ -18,7 +18,7 @@ remove_tree = shutil.rmtree
 
 
 def remove_tree_with_marker(path: str, *arguments: Any, **options: Any) -> None:
-    """Patroni removes the data before it clones a member. It does not promise to survive a crash in the middle of that."""
+    """Patroni removes the data before it clones a member. It need not survive a crash in the middle of that."""
     if os.path.abspath(path) == os.path.abspath(markers.DATA):
         markers.put(markers.INCOMPLETE)
     remove_tree(path, *arguments, **options)

@@ -1,4 +1,4 @@
-"""Files in the folder of a member that say what its operator still has to do. The shell scripts use two of them, too."""
+"""Files in the folder of a member that say what its operator still has to do. The shell scripts use them, too."""
 
 import os
 
