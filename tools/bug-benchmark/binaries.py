@@ -50,7 +50,9 @@ def baseline_binary(path_or_commit, is_debug):
 
 def install(binary, system):
     path = ROOT / system
-    if path.suffix == ".toml":
-        subprocess.run(tomllib.loads(path.read_text())["build"], shell=True, cwd=path.parent, check=True)
-    else:
+    description = tomllib.loads(path.read_text()) if path.suffix == ".toml" else {}
+    if "build" in description:
+        subprocess.run(description["build"], shell=True, cwd=path.parent, check=True)
+    # A role may use a built-in system.
+    if "build" not in description or "role" in description:
         subprocess.run([binary, "install", "--allow-commands", system], cwd=ROOT, stdout=subprocess.DEVNULL, check=True)
