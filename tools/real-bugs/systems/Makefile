@@ -75,11 +75,8 @@ target/pysyncobj-%:
 target/patroni-%:
 	python3 -m pip install --quiet --disable-pip-version-check --target $@ 'patroni[etcd3,psycopg3]==$*'
 
-# When Patroni stops PostgreSQL, its children exit with 1 or 2 by design. In virtual time, that makes a run unknown despite
-# `trace = false`, unless the program has the name of a tool for scripts. Deaths by a signal still count as crashes.
 target/postgresql-%:
 	micromamba create --quiet --yes --prefix ./$@ --override-channels --channel conda-forge postgresql=$*
-	mv $@/bin/postgres $@/bin/coreutils && ln -s coreutils $@/bin/postgres
 
 # The class archive shortens each start of the JVM.
 JDK_CLASSES = $$(dirname $$(realpath $$(which java)))/../lib/classlist

@@ -14,6 +14,7 @@ Rule = Callable[[Cluster, str], Iterator[str]]
 
 # Patroni needs some cycles anyway, and each check costs CPU time.
 PAUSE_AFTER_PROBLEM_S = 3.0
+WAL_SEGMENT_BYTES = 1 << 20
 RELOADED = "work_mem"
 NEED_RESTART = ["shared_buffers", "max_connections"]
 
@@ -55,6 +56,16 @@ def slot_of(member: str) -> str:
     return member.replace("-", "_")
 
 
+def lacks_wal_for(source: str, replica: str) -> bool:
+    """Whether the source has newer segments of the WAL, but not the one that the replica needs next."""
+    needed = database.value(replica, f"floor((pg_last_wal_replay_lsn() - '0/0') / {WAL_SEGMENT_BYTES})")
+    timeline = database.value(replica, "(pg_control_recovery()).min_recovery_end_timeline")
+    files = "(select name from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$') files, pg_split_walfile_name(name)"
+    rows = database.query(source, f"select segment_number from {files} where timeline_id >= {timeline}")
+    segments = [row["segment_number"] for row in rows]
+    return needed not in segments and any(segment > needed for segment in segments)
+
+
 @rule("all members follow one primary")
 def replication(cluster: Cluster, leader: str) -> Iterator[str]:
     if database.standby_names(leader) is None or api.patroni(leader, "GET /primary")[0] != 200:
@@ -69,6 +80,10 @@ def replication(cluster: Cluster, leader: str) -> Iterator[str]:
             # After a change of max_connections, the manual leaves restarts to the operator.
             api.patroni(replica, "POST /restart", {})
             yield f"{replica} has paused its replay"
+        elif {"application_name": replica} not in streams and lacks_wal_for(source, replica):
+            # A clone or a rewind may have left the source without old WAL. Without an archive, only the operator can help.
+            api.patroni(replica, "POST /reinitialize", {})
+            yield f"{replica} needs WAL that {source} no longer has"
         elif {"application_name": replica} not in streams:
             yield f"{replica} does not stream from {source}"
         elif not database.value(replica, f"pg_last_wal_replay_lsn() >= {mark(leader)}"):

@@ -11,7 +11,6 @@ from typing import Any
 import api
 import fast_start
 import markers
-import start_times
 from patroni.__main__ import main as run_patroni
 
 remove_tree = shutil.rmtree
@@ -69,7 +68,6 @@ def main() -> None:
     fast_start.fork_helpers()
     # The fault `crash-patroni` uses this signal. Rashomon would report an exit by SIGKILL.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
-    start_times.correct_if_missing()
     publish_config()
     finish_pause()
     repair_data()
