@@ -123,6 +123,19 @@ fn a_search_finds_a_retry_that_is_not_idempotent_and_keeps_it() {
 }
 
 #[test]
+fn the_map_tells_the_calls_of_a_recovery_from_those_of_the_load() {
+    let Some(project) = Project::new() else { return };
+    project.run(&format!("{TEST} --scenario calls --for 1s")).expect_code(0);
+    let campaign = std::fs::read_dir(project.0.path().join("results/campaigns")).unwrap().next().unwrap().unwrap();
+    let file: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(campaign.path().join("map.json")).unwrap()).unwrap();
+    let map = file["maps"].as_object().unwrap().values().next().unwrap();
+    let entries = map["sites"]["call:api>store POST /lists/*"]["activities"].as_array().unwrap();
+    assert_eq!(Vec::from_iter(entries.iter().map(|entry| &entry["activity"])), ["load", "recovery"]);
+    assert!(entries.iter().all(|entry| entry["seen"].as_u64() <= entry["periods"].as_u64()), "{entries:?}");
+}
+
+#[test]
 fn a_site_with_an_unknown_role_is_rejected() {
     let Some(project) = Project::new() else { return };
     project.run_with("call:late=>stor", ALL, "").expect_error(254, &["names stor, but the roles are: api, store"]);

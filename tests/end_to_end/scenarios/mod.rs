@@ -1,6 +1,7 @@
 //! Scenarios, and the rounds that react to the cluster.
 
 mod aimed_crashes;
+mod calls;
 mod drawn;
 mod kept_rounds;
 mod majority;

@@ -82,6 +82,23 @@ fn all_sites_of_a_recovery_are_rare_even_if_other_work_has_them_too() {
 }
 
 #[test]
+fn a_call_of_most_rounds_comes_before_one_that_a_wait_would_miss() {
+    let mut run = survey(&[("", 500), ("", 1)]);
+    for (sighting, (name, seen)) in run.sightings.iter_mut().zip([("app>s3 PUT", 10), ("app>s3 HEAD", 1)]) {
+        *sighting = Sighting { activity: Activity::Load, site: Site::Call(name.into()), seen, ..sighting.clone() };
+    }
+    let mut map = SystemMap::default();
+    map.learn_sites(&run, &settings(&[]), None);
+    let aim = |activity, seed| {
+        let kill = [SiteFault::Kind(FaultKind::Kill)];
+        Targets::new(&map, &settings(&[])).aim_at_call(activity, &kill, |_, _| 1.0, &mut Rng::from_seed(seed))
+    };
+    let at_put = (0..PLANS).filter(|seed| aim(&Activity::Load, *seed).unwrap().site == "app>s3 PUT").count();
+    assert!((700..800).contains(&at_put), "{at_put}");
+    assert!(aim(&Activity::Recovery, 1).is_none());
+}
+
+#[test]
 fn a_function_is_only_a_target_for_holds_and_asks_for_no_settings() {
     let mut run = survey(&[("", 10)]);
     run.sightings[0].site = "code:install".to_owned().into();

@@ -45,10 +45,8 @@ const OVERTAKING_COMMAND_PERCENT: u32 = 50;
 fn weight(draft: &Draft) -> u32 {
     let plan = &draft.plan;
     let has_failures = CallFailure::ALL.into_iter().any(|failure| fault(draft, failure, None).is_some());
-    let has_elections = draft.knows_leader && plan.voters().len() >= 3;
     match plan.system.abilities().definition {
         _ if !has_failures || plan.workload.has_leases() => 0,
-        Some(definition) if definition.is_application(plan) && has_elections => 75,
         Some(definition) if definition.is_application(plan) => 300,
         _ => 15,
     }
