@@ -81,7 +81,7 @@ def replication(cluster: Cluster, leader: str) -> Iterator[str]:
             api.patroni(replica, "POST /restart", {})
             yield f"{replica} has paused its replay"
         elif {"application_name": replica} not in streams and lacks_wal_for(source, replica):
-            # A clone or a rewind may have left the source without old WAL. Without an archive, only the operator can help.
+            # After a clone or a rewind, the source may lack old WAL. Without an archive, only an operator can help.
             api.patroni(replica, "POST /reinitialize", {})
             yield f"{replica} needs WAL that {source} no longer has"
         elif {"application_name": replica} not in streams:
