@@ -50,7 +50,7 @@ target/pogreb-%: pogreb/go.mod pogreb/main.go
 
 # The newest version needs Go 1.26.10. With one toolchain, all versions share the compiled dependencies.
 target/prometheus-%: prometheus/go.mod $(wildcard prometheus/*.go)
-	$(COPY_SOURCES) && export GOTOOLCHAIN=go1.27.3 GOFLAGS=-tags=prometheus && go get github.com/prometheus/prometheus/tsdb@v$* && $(GO_BUILD)
+	$(COPY_SOURCES) && export GOTOOLCHAIN=go1.27.3 && go get github.com/prometheus/prometheus/tsdb@v$* && $(GO_BUILD)
 	touch $@
 
 target/fjall-%: fjall/Cargo.toml fjall/main.rs fjall/steps.rs $(RUST_MODULES)

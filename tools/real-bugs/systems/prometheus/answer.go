@@ -1,5 +1,3 @@
-//go:build prometheus
-
 // Collects the times that a query returns, and checks all that needs no history.
 
 package main

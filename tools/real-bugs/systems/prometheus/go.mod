@@ -1,5 +1,7 @@
-// ../Makefile adds Prometheus in the selected version.
-// The files that import it have the build tag `prometheus`, so that tools/lint does not compile its 700 packages.
+// ../Makefile selects the version of Prometheus.
 module server
 
-go 1.26
+go 1.26.0
+
+// tools/lint uses this one, because the newest version needs another toolchain.
+require github.com/prometheus/prometheus v0.314.0

@@ -1,5 +1,3 @@
-//go:build prometheus
-
 // A server around the time series database of Prometheus. traffic.py chooses its requests, and rules.py checks the responses.
 package main
 

@@ -1,5 +1,3 @@
-//go:build prometheus
-
 // What an operator, or a program that embeds the library, can do while it serves clients.
 
 package main

@@ -1,5 +1,3 @@
-//go:build prometheus
-
 // Turns settings into the options of the library.
 
 package main

@@ -1,5 +1,3 @@
-//go:build prometheus
-
 // Queries of the running database and of its copies.
 
 package main

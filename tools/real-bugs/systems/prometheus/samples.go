@@ -1,5 +1,3 @@
-//go:build prometheus
-
 // The type and the value of a sample follow from its series and its time, so each query can check them without any state.
 
 package main

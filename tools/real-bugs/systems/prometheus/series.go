@@ -1,5 +1,3 @@
-//go:build prometheus
-
 // Clients name a series by a number, from which its labels follow.
 
 package main

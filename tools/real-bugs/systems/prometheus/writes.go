@@ -1,5 +1,3 @@
-//go:build prometheus
-
 // Commits and deletes.
 
 package main
