@@ -112,6 +112,8 @@ pub struct ServiceError {
     pub requests: String,
     /// If set, they must also have this header.
     pub required_header: Option<String>,
+    /// Whether another request must be changing the same resource.
+    pub requires_conflict: bool,
     /// Whether the service has handled the request.
     pub is_handled: bool,
     /// The status line and the headers, up to the empty line.

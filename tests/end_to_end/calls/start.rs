@@ -1,5 +1,7 @@
 //! What an application needs before its first request: its migration, S3, and a description.
 
+use std::collections::BTreeSet;
+
 use super::{Project, TEST, TIMED};
 
 #[test]
@@ -35,12 +37,14 @@ fn s3_has_atomic_conditional_writes_and_its_own_errors() {
     assert!(statuses.contains(&"412 PreconditionFailed".into()), "no two writes have competed");
 
     let options = "--nemesis call:error-before=1@PUT --fault-duration 300ms --fault-gap 10ms --fault-target all";
-    project.run(&format!("{test} {options} --time-limit 6s --rate 20 --clients 2")).expect_code(0);
-    let statuses = [project.logged(2, "PUT "), project.logged(3, "PUT ")].concat();
-    for expected in ["409 ConditionalRequestConflict", "500 InternalError", "503 SlowDown"] {
-        assert!(statuses.contains(&expected.into()), "{expected} is not in {statuses:?}");
-    }
-    assert!(!statuses.iter().any(|status| status.starts_with("429")));
+    project.run(&format!("{test} {options} --time-limit 6s --rate 20 --clients 1")).expect_code(0);
+    let statuses = BTreeSet::from_iter([project.logged(2, "PUT "), project.logged(3, "PUT ")].concat());
+    assert_eq!(statuses, ["500 InternalError".into(), "503 SlowDown".into()].into(), "a single writer has no conflict");
+
+    let options = "--nemesis call:error-before=8@PUT --fault-duration 30ms --fault-gap 10ms --fault-target all";
+    project.run(&format!("{test} {options} --time-limit 2s --rate 600 --clients 6 --max-keys 1")).expect_code(0);
+    let statuses = BTreeSet::from_iter([project.logged(2, "PUT "), project.logged(3, "PUT ")].concat());
+    assert!(statuses.contains("409 ConditionalRequestConflict"), "{statuses:?}");
 }
 
 #[test]

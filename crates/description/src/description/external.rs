@@ -26,6 +26,9 @@ pub struct ErrorResponse {
     /// The name of a header that these requests must have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_header: Option<String>,
+    /// Whether they only get it while another `PUT`, `POST`, `PATCH` or `DELETE` for the same path waits for its response.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub if_conflict: bool,
     /// From 400 to 599.
     pub status: u16,
     /// Whether the service has handled the request. Otherwise it never gets it.
@@ -63,6 +66,7 @@ impl ErrorResponse {
         ServiceError {
             requests: self.on.clone().unwrap_or_else(|| "*".into()),
             required_header: self.if_header.clone(),
+            requires_conflict: self.if_conflict,
             is_handled: self.handled,
             head: format!(
                 "HTTP/1.1 {} {}\r\n{headers}Content-Length: {}\r\nConnection: close\r\n\r\n",

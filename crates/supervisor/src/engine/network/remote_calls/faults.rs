@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rashomon_control::HostId;
-use rashomon_core::{CallFailure, CallFault, CallRole, Rng, site_has};
+use rashomon_core::{CallFailure, CallFault, CallRole, Rng, ServiceError, site_has};
 
 use super::Request;
 
@@ -69,6 +69,7 @@ impl Faults {
         &mut self,
         site: &str,
         request: &Request,
+        has_conflict: bool,
         ends: [HostId; 2],
         roles: &BTreeMap<HostId, CallRole>,
     ) -> Option<Hit> {
@@ -80,7 +81,8 @@ impl Faults {
             if !ends.iter().any(|host| progress.hosts.contains(host)) || !site_has(site, &fault.site) {
                 return None;
             }
-            let error = if fault.failure.is_error_status() { error_for(fault, request, callee)? } else { Vec::new() };
+            let is_status = fault.failure.is_error_status();
+            let error = if is_status { error_for(fault, request, has_conflict, callee)? } else { Vec::new() };
             progress.calls = progress.calls.checked_add(1)?;
             let is_due = (fault.first..=fault.last).contains(&progress.calls);
             is_due.then(|| Hit { fault: fault.clone(), error, expects_body: request.expects_body() })
@@ -96,10 +98,11 @@ impl Faults {
     }
 }
 
-/// `None` if the callee has no error for this request. A retry gets the same one.
-fn error_for(fault: &CallFault, request: &Request, callee: &CallRole) -> Option<Vec<u8>> {
+/// `None` if the callee has no error for this request. A retry gets the same one, unless a conflict has begun or ended.
+fn error_for(fault: &CallFault, request: &Request, has_conflict: bool, callee: &CallRole) -> Option<Vec<u8>> {
     let is_handled = fault.failure == CallFailure::ErrorAfter;
-    let errors = Vec::from_iter(callee.errors.iter().filter(|it| it.is_handled == is_handled && request.can_get(it)));
+    let fits = |error: &&ServiceError| error.is_handled == is_handled && request.can_get(error, has_conflict);
+    let errors = Vec::from_iter(callee.errors.iter().filter(fits));
     if errors.is_empty() {
         return None;
     }

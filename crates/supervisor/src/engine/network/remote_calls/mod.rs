@@ -31,6 +31,8 @@ struct Connection {
     is_http: bool,
     /// After the handshake of TLS 1.3, the callee sends session tickets. They look like the reply to the first call.
     may_get_tickets: bool,
+    /// The resource that its latest request changes.
+    written_path: Option<String>,
     state: State,
 }
 
@@ -83,7 +85,14 @@ impl RemoteCalls {
     pub(super) fn note_connect(&mut self, socket: SocketId, caller: HostId, callee: HostId) {
         let roles = self.roles.get(&caller).zip(self.roles.get(&callee));
         if roles.is_some_and(|(from, to)| from.name != to.name) {
-            let connection = Connection { caller, callee, is_http: false, may_get_tickets: false, state: State::Idle };
+            let connection = Connection {
+                caller,
+                callee,
+                is_http: false,
+                may_get_tickets: false,
+                written_path: None,
+                state: State::Idle,
+            };
             self.connections.insert(socket, connection);
         }
     }
@@ -110,6 +119,14 @@ impl RemoteCalls {
         Some(connection.site(&connection.new_request(bytes)?, &self.roles))
     }
 
+    /// Whether the callee is handling a write to the resource that this new request writes.
+    fn has_conflict(&self, socket: SocketId, request: &Request) -> bool {
+        let Some(path) = request.written_path() else { return false };
+        let callee = self.connections[&socket].callee;
+        let mut others = self.connections.iter().filter(|(other, _)| **other != socket).map(|(_, other)| other);
+        others.any(|other| other.callee == callee && other.is_writing(path))
+    }
+
     /// `has_read_all`: whether the sender has read everything that the receiver has sent.
     fn follow(
         &mut self,
@@ -117,8 +134,10 @@ impl RemoteCalls {
         bytes: &[u8],
         has_read_all: bool,
     ) -> (Effect, Option<CallProgress>) {
+        let request = self.connections.get(&sender).and_then(|connection| connection.new_request(bytes));
+        let has_conflict = request.as_ref().is_some_and(|request| self.has_conflict(sender, request));
         if let Some(connection) = self.connections.get_mut(&sender) {
-            connection.follow_caller(bytes, &self.roles, &mut self.faults)
+            connection.follow_caller(bytes, request, has_conflict, &self.roles, &mut self.faults)
         } else if let Some(connection) = self.connections.get_mut(&receiver) {
             connection.follow_callee(bytes, has_read_all, &mut self.faults)
         } else {
@@ -141,14 +160,21 @@ impl Connection {
         call_site(&roles[&self.caller].name, &roles[&self.callee].name, &request.kind())
     }
 
+    fn is_writing(&self, path: &str) -> bool {
+        matches!(self.state, State::Calling { .. }) && self.written_path.as_deref() == Some(path)
+    }
+
+    /// `request` is set if these bytes begin one.
     fn follow_caller(
         &mut self,
         bytes: &[u8],
+        request: Option<Request>,
+        has_conflict: bool,
         roles: &BTreeMap<HostId, CallRole>,
         faults: &mut Faults,
     ) -> (Effect, Option<CallProgress>) {
         self.may_get_tickets |= request::is_tls_handshake(bytes);
-        let Some(request) = self.new_request(bytes) else {
+        let Some(request) = request else {
             let effect = match self.state {
                 State::Answered | State::Silent(_) => Effect::Discard,
                 State::Late(_) => Effect::Hold,
@@ -157,8 +183,9 @@ impl Connection {
             return (effect, None);
         };
         self.is_http = request.is_http();
+        self.written_path = request.written_path().map(String::from);
         let site = self.site(&request, roles);
-        let hit = faults.choose(&site, &request, [self.caller, self.callee], roles);
+        let hit = faults.choose(&site, &request, has_conflict, [self.caller, self.callee], roles);
         let progress = CallProgress { caller: self.caller, site: site.clone(), is_reply: false, failure: None };
         let Some(early) = hit.as_ref().filter(|hit| hit.is_at_request()) else {
             self.state = State::Calling { site, hit };

@@ -13,6 +13,7 @@ const MAX_VERB_END: usize = 32;
 const TLS_HANDSHAKE: [&[u8]; 2] = [b"\x16\x03", b"\x14\x03"];
 /// An alert such as `close_notify`. In version 1.3, only its length shows it.
 const TLS_ALERTS: [&[u8]; 2] = [b"\x15\x03", b"\x17\x03\x03\x00\x13"];
+const WRITE_METHODS: [&str; 4] = ["PUT", "POST", "PATCH", "DELETE"];
 const LAST_CHUNK: &[u8] = b"0\r\n\r\n";
 
 pub(super) enum Request {
@@ -50,11 +51,19 @@ impl Request {
         matches!(self, Self::Http(head) if head.header("expect").is_some())
     }
 
-    pub(super) fn can_get(&self, error: &ServiceError) -> bool {
+    /// The path of an HTTP request that changes its resource.
+    pub(super) fn written_path(&self) -> Option<&str> {
+        let Self::Http(head) = self else { return None };
+        WRITE_METHODS.contains(&head.line.method.as_str()).then_some(&head.line.path)
+    }
+
+    /// `has_conflict`: whether another request is changing the same resource.
+    pub(super) fn can_get(&self, error: &ServiceError, has_conflict: bool) -> bool {
         let Self::Http(head) = self else { return false };
         let RequestLine { method, path } = &head.line;
         let has_header = error.required_header.as_ref().is_none_or(|name| head.header(name).is_some());
-        has_header && WildMatch::new(&error.requests).matches(&format!("{method} {path}"))
+        let is_possible = has_header && (has_conflict || !error.requires_conflict);
+        is_possible && WildMatch::new(&error.requests).matches(&format!("{method} {path}"))
     }
 
     /// Whether it ends with these bytes, after which it has this length. In other protocols, one write counts as a whole request.
