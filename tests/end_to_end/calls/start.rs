@@ -41,8 +41,8 @@ fn s3_has_atomic_conditional_writes_and_its_own_errors() {
     let statuses = BTreeSet::from_iter([project.logged(2, "PUT "), project.logged(3, "PUT ")].concat());
     assert_eq!(statuses, ["500 InternalError".into(), "503 SlowDown".into()].into(), "a single writer has no conflict");
 
-    let options = "--nemesis call:error-before=8@PUT --fault-duration 30ms --fault-gap 10ms --fault-target all";
-    project.run(&format!("{test} {options} --time-limit 2s --rate 600 --clients 6 --max-keys 1")).expect_code(0);
+    let options = "--nemesis call:error-before=1@PUT --fault-duration 10ms --fault-gap 10ms --fault-target all";
+    project.run(&format!("{test} {options} --time-limit 2s --rate 600 --clients 6")).expect_code(0);
     let statuses = BTreeSet::from_iter([project.logged(2, "PUT "), project.logged(3, "PUT ")].concat());
     assert!(statuses.contains("409 ConditionalRequestConflict"), "{statuses:?}");
 }
