@@ -20,7 +20,6 @@ BINARY_BUDGET_S = 60
 SIMULATION_BUDGET_S = 30
 RACE_BUDGET_S = 20
 REAL_BUDGET_S = 600
-HUNT_BUDGET_S = 1200
 BLIND_TRIES = 2
 DEPTH_BUGS = ["rocksdb-9922", "openraft-1113", "hashicorp-raft-697"]
 DEPTH_BUDGET_S = 180
@@ -102,7 +101,7 @@ def catalog(server):
     suites["real"] = list(real_cases(REAL_SYSTEMS))
     suites["blind"] = list(real_cases(BLIND_SYSTEMS))
     suites["second-blind"] = list(cases_without_targets("second-blind", SECOND_BLIND_SYSTEMS, REAL_BUDGET_S, BLIND_TRIES))
-    suites["hunt"] = list(cases_without_targets("hunt", HUNTED_SYSTEMS, HUNT_BUDGET_S))
+    suites["hunt"] = list(cases_without_targets("hunt", HUNTED_SYSTEMS, REAL_BUDGET_S))
     cases = [case for suite in suites.values() for case in suite]
     by_bug = {bug: [replace(case, targets=[bug])] for case in cases if not case.is_control for bug in case.targets}
     by_name = by_bug | {case.name: [case] for case in cases}

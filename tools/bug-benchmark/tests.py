@@ -61,7 +61,10 @@ class Lists(unittest.TestCase):
                 self.assertIn(f"{function}(", source)
 
     def test_descriptions_are_valid(self):
-        for system in {case.arguments[0] for suite in ["real", "blind", "second-blind", "hunt", "races", *PLANTED_SYSTEMS] for case in CATALOG[suite]}:
+        suites = ["real", "blind", "second-blind", "hunt", "races", *PLANTED_SYSTEMS]
+        searched = {case.arguments[0] for suite in suites for case in CATALOG[suite]}
+        wrappers = {str(path.relative_to(ROOT)) for path in ROOT.glob("tools/real-bugs/systems/*.toml")}
+        for system in searched | wrappers:
             with tempfile.TemporaryDirectory() as folder:
                 campaign = Path(folder, "campaign.toml")
                 campaign.write_text(f"[[runs]]\nsystem = '{ROOT / system if '/' in system else system}'\n")
