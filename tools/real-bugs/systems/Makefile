@@ -117,6 +117,10 @@ target/bullmq-%: bullmq/package.json bullmq/server.js
 	$(COPY_SOURCES) && npm install --silent --no-audit --no-fund --ignore-scripts --save-exact bullmq@$*
 	cd $@.sources && npx esbuild server.js --bundle --platform=node --log-level=error --external:msgpackr-extract --outfile=../$(@F)
 
+target/pg-boss-%: pg-boss/package.json pg-boss/server.js
+	$(COPY_SOURCES) && npm install --silent --no-audit --no-fund --ignore-scripts --save-exact pg-boss@$*
+	cd $@.sources && npx esbuild server.js --bundle --platform=node --log-level=error --external:pg-native --outfile=../$(@F)
+
 # A warm-up lists the classes for the archive, including those of lambdas.
 target/h2-%: h2/pom.xml $(wildcard h2/*.java)
 	$(COPY_SOURCES) && mvn --quiet --batch-mode -Dh2.version=$* -DoutputDirectory=../$(@F) dependency:copy-dependencies
