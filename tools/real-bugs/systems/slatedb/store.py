@@ -18,6 +18,7 @@ STANDBY_S = 4
 
 NEW_READER_SHARE = 0.1
 TRANSACTION_SHARE = 0.25
+PARTIAL_COMPACTION_RUNS = 2
 LONGEST_FAULT_S = 300
 """If files or checkpoints are kept for less time, they may be gone when a slow operation needs them."""
 
@@ -45,6 +46,17 @@ async def shut_down(handle: slate.Db | slate.DbReader) -> None:
         await handle.shutdown()
     except slate.Error as error:
         report("shutdown", error)
+
+
+async def submit_compaction(admin: Any, prefix: bytes, runs: list[Any]) -> None:
+    sources = [slate.SourceId.SORTED_RUN(run.id) for run in runs]
+    try:
+        await admin.submit_compaction(slate.CompactionSpec.TIERED(prefix, sources, runs[-1].id))
+    except slate.Error.Invalid as error:
+        # A compaction with a newer id was stored first. Since 0.19.0, `Compactor::submit` says that callers may retry.
+        if "invalid clock tick" in str(error):
+            raise Rejected(HTTPStatus.CONFLICT) from None
+        raise
 
 
 class Store:
@@ -217,7 +229,16 @@ class Store:
             await self.open()
 
     async def compact(self) -> None:
-        """Asks the compactor to merge all sorted runs."""
+        await self.merge_runs(slice(None))
+
+    async def compact_newest(self) -> None:
+        await self.merge_runs(slice(None, PARTIAL_COMPACTION_RUNS))
+
+    async def compact_oldest(self) -> None:
+        await self.merge_runs(slice(-PARTIAL_COMPACTION_RUNS, None))
+
+    async def merge_runs(self, part: slice) -> None:
+        """Asks the compactor to merge this part of the sorted runs in each tree. The newest run is the first."""
         if config.IS_OLD:
             return
         admin = self.storage.admin()
@@ -225,8 +246,7 @@ class Store:
         trees = {b"": manifest.compacted} | {segment.prefix: segment.compacted for segment in manifest.segments}
         for prefix, runs in trees.items():
             if runs:
-                sources = [slate.SourceId.SORTED_RUN(run.id) for run in runs]
-                await admin.submit_compaction(slate.CompactionSpec.TIERED(prefix, sources, runs[-1].id))
+                await submit_compaction(admin, prefix, runs[part])
 
     async def collect_garbage(self) -> None:
         """Runs a second collector, next to that of the writer."""
