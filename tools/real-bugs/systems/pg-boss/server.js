@@ -1,4 +1,4 @@
-// An application that accepts pg-boss jobs over HTTP, and works them. With the argument `migrate`, it only creates the tables.
+// An application that accepts pg-boss jobs over HTTP, and works them.
 // It notes what happens in the table `events`, which the rules in ../pg-boss.toml compare with the jobs.
 const http = require("node:http");
 const { json } = require("node:stream/consumers");
@@ -164,6 +164,7 @@ async function start() {
     notify: settings.notify,
     partition: settings.partition,
   };
+  await pool.query("CREATE TABLE IF NOT EXISTS events (at timestamptz DEFAULT clock_timestamp(), event text, name text, job uuid, attempt int)");
   await boss.start();
   await boss.createQueue("dead");
   await boss.createQueue("keyed", { ...options, policy: settings.policy });
@@ -225,13 +226,6 @@ async function handle(request, response) {
   }
 }
 
-async function migrate() {
-  await boss.start();
-  await pool.query("CREATE TABLE IF NOT EXISTS events (at timestamptz DEFAULT clock_timestamp(), event text, name text, job uuid, attempt int)");
-  await boss.stop();
-  await pool.end();
-}
-
 async function serve() {
   process.on("SIGTERM", () => stop().catch(logError).then(() => process.exit(0)));
   lastStart = startWithRetries();
@@ -239,8 +233,4 @@ async function serve() {
   http.createServer({ keepAliveTimeout: 0 }, handle).listen(Number(process.env.PORT));
 }
 
-if (process.argv[2] === "migrate") {
-  migrate();
-} else {
-  serve();
-}
+serve();
