@@ -92,6 +92,15 @@ async def record_async(label: str, token: str) -> Entry:
     return {**entry, "id": row_id}
 
 
+def record_outside_workflow(name: str) -> None:
+    """DBOS promises a plain transaction here, which may fail, but commits at most once."""
+    entry = {"workflow": name, "label": "plain", "token": ""}
+    if USES_DECORATOR:
+        decorated_insert(entry)
+    else:
+        datasource.run_tx_step({"isolation_level": ISOLATION}, insert, entry)
+
+
 def effects() -> dict[str, list[Entry]]:
     """Reads the system tables directly, because the API would need several queries for each workflow."""
     with psycopg.connect(URL, row_factory=psycopg.rows.dict_row) as connection:

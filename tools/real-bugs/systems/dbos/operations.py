@@ -101,6 +101,11 @@ def send(job: Json) -> Json:
     return {}
 
 
+def transact(job: Json) -> Json:
+    ledger.record_outside_workflow(job["id"])
+    return {"ids": []}
+
+
 def enqueue(job: Json) -> Json:
     options = {"delay_seconds": job["delay_s"] or None}
     if job["queue"] == "partitioned":
@@ -226,6 +231,7 @@ WRITES: dict[str, Callable[[Json], Json]] = {
     "call": call,
     "follow": follow,
     "send": send,
+    "transact": transact,
     "enqueue": enqueue,
     "deduplicate": deduplicate,
     "debounce": debounce,
