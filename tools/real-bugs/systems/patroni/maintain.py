@@ -16,6 +16,7 @@ from api import Json
 COMMAND_TIMEOUT_S = 60
 SCHEDULED_SHARE = 0.25
 SCHEDULE_DELAY_S = 6
+DAY_S = 24 * 60 * 60
 PAUSES_S = [5, 12, 25]
 MIN_CONNECTIONS = 40
 TAGS_FILE = "config/tags.yml"
@@ -37,16 +38,19 @@ def request(member: str, line: str, body: Json = None) -> None:
         sys.exit(1)
 
 
+def time_after(delay_s: int) -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%S+00:00", time.gmtime(time.time() + delay_s))
+
+
 def maybe_scheduled(field: str) -> Json:
-    at = time.strftime("%Y-%m-%dT%H:%M:%S+00:00", time.gmtime(time.time() + SCHEDULE_DELAY_S))
-    return {field: at} if random.random() < SCHEDULED_SHARE else {}
+    return {field: time_after(SCHEDULE_DELAY_S)} if random.random() < SCHEDULED_SHARE else {}
 
 
-def switchover(member: str) -> None:
+def switchover(member: str, schedule: Json) -> None:
     cluster = api.Cluster()
     is_candidate = member != cluster.leader and (member in cluster.voters or not cluster.voters)
     candidate = {"candidate": member} if is_candidate else {}
-    request(member, "POST /switchover", {"leader": cluster.leader, **candidate, **maybe_scheduled("scheduled_at")})
+    request(member, "POST /switchover", {"leader": cluster.leader, **candidate, **schedule})
 
 
 def end_patroni(how: signal.Signals) -> None:
@@ -121,7 +125,8 @@ def retag(member: str) -> None:
 
 
 COMMANDS: dict[str, Callable[[str], None]] = {
-    "switchover": switchover,
+    "switchover": lambda member: switchover(member, maybe_scheduled("scheduled_at")),
+    "schedule-switchover": lambda member: switchover(member, {"scheduled_at": time_after(DAY_S)}),
     "failover": lambda member: request(member, "POST /failover", {"candidate": member}),
     "restart": lambda member: request(member, "POST /restart", maybe_scheduled("schedule")),
     "reload": lambda member: request(member, "POST /reload"),
