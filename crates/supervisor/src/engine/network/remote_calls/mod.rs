@@ -160,8 +160,9 @@ impl Connection {
         call_site(&roles[&self.caller].name, &roles[&self.callee].name, &request.kind())
     }
 
+    /// A late request stands for one that the callee handles slowly, so a caller's retry can meet its own first attempt.
     fn is_writing(&self, path: &str) -> bool {
-        matches!(self.state, State::Calling { .. }) && self.written_path.as_deref() == Some(path)
+        matches!(self.state, State::Calling { .. } | State::Late(_)) && self.written_path.as_deref() == Some(path)
     }
 
     /// `request` is set if these bytes begin one.
@@ -245,5 +246,68 @@ impl Connection {
         self.state = state;
         faults.count(&hit, self.caller);
         (effect, Some(CallProgress { failure: Some(failure), ..progress }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rashomon_core::ServiceError;
+
+    use super::*;
+
+    const CALLER: HostId = HostId(1);
+    const CALLEE: HostId = HostId(2);
+    const FIRST: [SocketId; 2] = [SocketId(1), SocketId(2)];
+    const SECOND: [SocketId; 2] = [SocketId(3), SocketId(4)];
+
+    fn calls_with_conflict_error() -> RemoteCalls {
+        let conflict = ServiceError {
+            requests: "*".into(),
+            required_header: None,
+            requires_conflict: true,
+            is_handled: false,
+            head: "HTTP/1.1 409 Conflict\r\n\r\n".into(),
+            body: String::new(),
+        };
+        let role = |name: &str, errors| CallRole { name: name.into(), allows_faults: true, errors };
+        let mut calls = RemoteCalls::new(&[(CALLER, role("app", Vec::new())), (CALLEE, role("s3", vec![conflict]))]);
+        calls.note_connect(FIRST[0], CALLER, CALLEE);
+        calls.note_connect(SECOND[0], CALLER, CALLEE);
+        calls
+    }
+
+    fn send(calls: &mut RemoteCalls, sockets: [SocketId; 2], line: &str, failure: Option<CallFailure>) -> Effect {
+        let fault = failure.map(|failure| CallFault { failure, site: String::new(), first: 1, last: 1, seed: 0 });
+        calls.faults.set(BTreeMap::from_iter(fault.map(|fault| (fault, [CALLER].into()))));
+        calls.follow(sockets, format!("{line}\r\n\r\n").as_bytes(), true).0
+    }
+
+    fn gets_conflict(calls: &mut RemoteCalls) -> bool {
+        matches!(send(calls, SECOND, "PUT /a HTTP/1.1", Some(CallFailure::ErrorBefore)), Effect::Answer(_))
+    }
+
+    #[test]
+    fn a_conflict_needs_a_write_to_the_same_path() {
+        for (line, expected) in [("DELETE /a HTTP/1.1", true), ("GET /a HTTP/1.1", false), ("PUT /b HTTP/1.1", false)] {
+            let mut calls = calls_with_conflict_error();
+            send(&mut calls, FIRST, line, None);
+            assert_eq!(gets_conflict(&mut calls), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_write_that_has_its_response_is_no_conflict() {
+        let mut calls = calls_with_conflict_error();
+        send(&mut calls, FIRST, "PUT /a HTTP/1.1", None);
+        send(&mut calls, [FIRST[1], FIRST[0]], "HTTP/1.1 200 OK", None);
+        assert!(!gets_conflict(&mut calls));
+    }
+
+    #[test]
+    fn a_retry_conflicts_with_its_late_first_attempt() {
+        let mut calls = calls_with_conflict_error();
+        send(&mut calls, FIRST, "PUT /a HTTP/1.1", Some(CallFailure::Late));
+        calls.note_closed(FIRST[0]);
+        assert!(gets_conflict(&mut calls));
     }
 }
