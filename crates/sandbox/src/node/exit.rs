@@ -144,6 +144,10 @@ impl Shared {
         // If our init does not restart its child, it logs the reason and fails itself.
         let is_below_init = command.has_init && exit.parent == first.as_raw();
         let is_restarted = is_below_init && rule.is_some();
+        // Our init kills its other children after one has ended. Its own status tells whether the signal came from outside.
+        if is_below_init && !is_restarted && status.signal() == Some(SIGKILL) {
+            return false;
+        }
         let is_wrapper = self.lock().server_failed_at.is_some_and(|at| at.elapsed() < exit.age.min(WRAPPER_DELAY));
         let may_be_worker = !is_fatal && !is_below_init;
         let background = if may_be_worker && !is_wrapper && !is_retired(status) {

@@ -315,6 +315,26 @@ fn a_file_that_was_repaired_excuses_no_later_crash() {
 }
 
 #[test]
+fn the_end_of_a_second_process_is_a_crash_unless_it_was_killed() {
+    if !has(&[PYTHON]) {
+        return;
+    }
+    let with_end = |end: &str| {
+        let script = format!("until [ $(cat sets | wc -l) -ge 20 ]; do sleep 0.1; done; {end}");
+        Project::plain("correct", &format!("[[process]]\ncommand = ['sh', '-c', '{script}']"))
+    };
+    for environment in ENVIRONMENTS {
+        let run = with_end("exit 3").without_faults(environment);
+        expect_crash(&run);
+        run.output.expect_printed(1, &["exit status: 3"]);
+
+        let run = with_end("kill -9 $$").without_faults(environment);
+        run.expect_verdict("unknown", 2);
+        assert!(run.read("verdict.json").contains("did not send this signal"), "{}", run.output);
+    }
+}
+
+#[test]
 fn a_new_etcd_member_is_restarted_after_an_outdated_member_list_or_without_versions() {
     if !has(&[PYTHON]) || !can_install("etcd") {
         return;
