@@ -32,10 +32,6 @@ fn s3_has_atomic_conditional_writes_and_its_own_errors() {
     project.write("s3_log.py", include_str!("s3_log.py"));
     project.run("install ./s3.toml --allow-commands").expect_code(0);
     let test = "test ./s3.toml --simulate --seed 1 --threads 1 --shrink-time 0s";
-    project.run(&format!("{test} --nemesis none --time-limit 1s --rate 600 --clients 6")).expect_code(0);
-    let statuses = [project.logged(2, "PUT "), project.logged(3, "PUT ")].concat();
-    assert!(statuses.contains(&"412 PreconditionFailed".into()), "no two writes have competed");
-
     let options = "--nemesis call:error-before=1@PUT --fault-duration 300ms --fault-gap 10ms --fault-target all";
     project.run(&format!("{test} {options} --time-limit 6s --rate 20 --clients 1")).expect_code(0);
     let statuses = BTreeSet::from_iter([project.logged(2, "PUT "), project.logged(3, "PUT ")].concat());
@@ -44,6 +40,7 @@ fn s3_has_atomic_conditional_writes_and_its_own_errors() {
     let options = "--nemesis call:error-before=1@PUT --fault-duration 10ms --fault-gap 10ms --fault-target all";
     project.run(&format!("{test} {options} --time-limit 2s --rate 600 --clients 6")).expect_code(0);
     let statuses = BTreeSet::from_iter([project.logged(2, "PUT "), project.logged(3, "PUT ")].concat());
+    assert!(statuses.contains("412 PreconditionFailed"), "no two writes have competed");
     assert!(statuses.contains("409 ConditionalRequestConflict"), "{statuses:?}");
 }
 
