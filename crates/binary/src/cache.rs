@@ -13,7 +13,7 @@ use crate::elf::Elf;
 use crate::{CodeMap, UnreadableCode};
 
 /// Change it whenever the same file would get another map.
-const FORMAT: &[u8] = b"code map 2";
+const FORMAT: &[u8] = b"code map 3";
 /// Each build of a user's program adds a map, so the oldest ones are removed.
 const MAX_CACHE_BYTES: u64 = 256 << 20;
 /// Parts of this size stay in the cache of the processor.

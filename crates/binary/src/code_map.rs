@@ -9,7 +9,7 @@ use crate::arch::Patch;
 use crate::disassembly::{Instruction, block_starts, disassemble};
 use crate::elf::{Elf, Section};
 use crate::functions::functions;
-use crate::locks::Locks;
+use crate::locks::{Effect, Locks};
 
 /// With breakpoints, each process has its own copy of the code.
 const MAX_CODE_MB: u64 = 128;
@@ -27,6 +27,8 @@ pub struct CodeMap {
     pub blocks: Vec<Site>,
     /// The atomic instructions and the calls of locks and their wrappers, and the instruction after each.
     pub locks: Vec<Site>,
+    /// In the order of `locks`.
+    pub(crate) sides: Vec<LockSide>,
     /// In the order of `functions`; empty if not known.
     pub(crate) names: Vec<String>,
 }
@@ -38,6 +40,17 @@ pub struct Site {
     pub offset: u64,
     /// A breakpoint replaces them.
     pub first_bytes: Patch,
+}
+
+/// Where a site is, seen from the critical section that begins or ends there.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum LockSide {
+    /// The thread has just taken the lock, or is about to release it.
+    Inside,
+    /// The thread is about to take the lock, or has just released it.
+    Outside,
+    /// For example, at an atomic instruction.
+    Unknown,
 }
 
 /// Why a file has no [`CodeMap`]. The text follows the name of the file.
@@ -82,7 +95,10 @@ impl CodeMap {
             map.functions.push(site(entry));
             map.names.push(function.name.chars().filter(|char| !char.is_control()).take(MAX_NAME_CHARS).collect());
             map.blocks.extend(blocks.into_iter().map(site));
-            map.locks.extend(around_locks(&instructions, &locks).into_iter().map(site));
+            for (instruction, side) in around_locks(&instructions, &locks) {
+                map.locks.push(site(instruction));
+                map.sides.push(side);
+            }
         }
         Ok(map)
     }
@@ -99,6 +115,13 @@ impl CodeMap {
         let find =
             |sites: &[Site]| sites.binary_search_by_key(&offset, |site| site.offset).ok().map(|index| sites[index]);
         find(&self.blocks).or_else(|| find(&self.locks))
+    }
+
+    /// `Unknown` unless the site is one of the `locks`.
+    #[must_use]
+    pub fn side_of(&self, site: Site) -> LockSide {
+        let side = self.locks.binary_search(&site).ok().and_then(|index| self.sides.get(index));
+        side.copied().unwrap_or(LockSide::Unknown)
     }
 
     /// The name of each function, with the offsets up to the next function. Several functions may have the same name.
@@ -132,15 +155,19 @@ pub(crate) fn text_of<'e, 'f>(elf: &'e Elf<'f>) -> Result<&'e Section<'f>, Unrea
 }
 
 /// A race may need another thread to run just before a lock is taken, or just after a value is published.
-fn around_locks<'i>(instructions: &'i [Instruction], locks: &Locks) -> Vec<&'i Instruction> {
+fn around_locks<'i>(instructions: &'i [Instruction], locks: &Locks) -> Vec<(&'i Instruction, LockSide)> {
     let mut found = Vec::new();
-    let mut follows_lock = false;
+    let mut previous = None;
     for instruction in instructions.iter().filter(|instruction| instruction.allows_breakpoint()) {
-        let is_lock = locks.is_used_by(instruction);
-        if is_lock || follows_lock {
-            found.push(instruction);
-        }
-        follows_lock = is_lock;
+        let next = locks.effect_of(instruction);
+        let side = match (previous, next) {
+            (None, None) => continue,
+            (Some(Effect::Acquire), _) | (_, Some(Effect::Release)) => LockSide::Inside,
+            (Some(Effect::Release), _) | (_, Some(Effect::Acquire)) => LockSide::Outside,
+            _ => LockSide::Unknown,
+        };
+        found.push((instruction, side));
+        previous = next;
     }
     found
 }

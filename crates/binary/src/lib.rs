@@ -28,7 +28,7 @@ mod untrapped;
 mod unwind;
 
 pub use cache::{BuildId, CodeCache};
-pub use code_map::{CodeMap, Site, UnreadableCode};
+pub use code_map::{CodeMap, LockSide, Site, UnreadableCode};
 pub use coverage::{Coverage, FileCoverage, log_line_kind};
 pub use file_version::FileVersion;
 pub use go_table::is_go_program;

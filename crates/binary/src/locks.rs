@@ -1,6 +1,6 @@
 //! Recognizes the instructions with which threads synchronize: atomic ones, and calls of locks and channels.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use crate::arch::stubs;
 use crate::disassembly::{Instruction, Kind, reachable};
@@ -33,24 +33,47 @@ const MAX_NAMED_WRAPPER_BYTES: u64 = 400;
 /// In C++, a guard calls the mutex, which calls a wrapper of the C function.
 const WRAPPER_LEVELS: usize = 3;
 
+/// What an instruction does to a lock.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Acquire,
+    Release,
+    /// It may do either, both or neither, like an atomic instruction.
+    Unknown,
+}
+
+impl Effect {
+    /// `None` unless it is one of the [`LOCK_FUNCTIONS`].
+    fn of_function(name: &str) -> Option<Self> {
+        let name = name.trim_start_matches('_');
+        LOCK_FUNCTIONS.iter().find(|start| name.starts_with(*start))?;
+        Some(match name.to_ascii_lowercase() {
+            name if name.ends_with("unlock") => Self::Release,
+            name if name.ends_with("lock") => Self::Acquire,
+            _ => Self::Unknown,
+        })
+    }
+}
+
 /// The addresses of these functions, of their wrappers and stubs, and of the pointers to them.
-pub(crate) struct Locks(BTreeSet<u64>);
+pub(crate) struct Locks(BTreeMap<u64, Effect>);
 
 impl Locks {
     pub(crate) fn of(elf: &Elf<'_>, text: &Section<'_>, functions: &[Function]) -> Self {
-        let is_lock = |name: &str| LOCK_FUNCTIONS.iter().any(|start| name.trim_start_matches('_').starts_with(start));
-        let own = functions.iter().filter(|function| is_lock(&function.name)).map(|function| function.addresses.start);
-        let imported = elf.imports().into_iter().filter(|(_, name)| is_lock(name)).map(|(pointer, _)| pointer);
+        let own = functions.iter().filter_map(|it| Some((it.addresses.start, Effect::of_function(&it.name)?)));
+        let imports = elf.imports();
+        let imported = imports.iter().filter_map(|(pointer, name)| Some((*pointer, Effect::of_function(name)?)));
         let mut locks = Self(own.chain(imported).collect());
         locks.add_all_stubs(elf);
         let pointers = elf.own_pointers();
-        let candidates = Vec::from_iter(functions.iter().filter_map(|function| possible_wrapper(function, text)));
+        let others = functions.iter().filter(|function| !locks.0.contains_key(&function.addresses.start));
+        let candidates = Vec::from_iter(others.filter_map(|function| possible_wrapper(function, text)));
         for _ in 0..WRAPPER_LEVELS {
-            let wrappers =
-                candidates.iter().filter(|code| code.iter().any(|instruction| locks.is_used_by(instruction)));
-            let starts = BTreeSet::from_iter(wrappers.map(|code| code[0].address));
-            locks.0.extend(pointers.iter().filter(|(_, target)| starts.contains(target)).map(|(pointer, _)| pointer));
-            locks.0.extend(starts);
+            let with_effect = |code: &Vec<Instruction>| Some((code.first()?.address, locks.effect_of_all(code)?));
+            let wrappers = BTreeMap::from_iter(candidates.iter().filter_map(with_effect));
+            let to_wrappers = pointers.iter().filter_map(|(pointer, target)| Some((*pointer, *wrappers.get(target)?)));
+            locks.0.extend(to_wrappers);
+            locks.0.extend(wrappers);
             locks.add_all_stubs(elf);
         }
         locks
@@ -59,15 +82,24 @@ impl Locks {
     fn add_all_stubs(&mut self, elf: &Elf<'_>) {
         for section in STUB_SECTIONS.into_iter().filter_map(|name| elf.section(name)) {
             for (stub, pointer) in stubs(&section.read_all().unwrap_or_default(), section.addresses.start) {
-                if self.0.contains(&pointer) {
-                    self.0.insert(stub);
+                if let Some(&effect) = self.0.get(&pointer) {
+                    self.0.insert(stub, effect);
                 }
             }
         }
     }
 
-    pub(crate) fn is_used_by(&self, instruction: &Instruction) -> bool {
-        instruction.kind == Kind::Atomic || instruction.callee.is_some_and(|callee| self.0.contains(&callee))
+    /// `None` if the instruction does not synchronize.
+    pub(crate) fn effect_of(&self, instruction: &Instruction) -> Option<Effect> {
+        if instruction.kind == Kind::Atomic {
+            return Some(Effect::Unknown);
+        }
+        self.0.get(&instruction.callee?).copied()
+    }
+
+    fn effect_of_all(&self, code: &[Instruction]) -> Option<Effect> {
+        let effects = code.iter().filter_map(|instruction| self.effect_of(instruction));
+        effects.reduce(|one, other| if one == other { one } else { Effect::Unknown })
     }
 }
 

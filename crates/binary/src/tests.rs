@@ -8,7 +8,9 @@ use rashomon_testing::not_run;
 use tempfile::TempDir;
 
 use crate::infrastructure::is_go_infrastructure;
-use crate::{CodeCache, CodeMap, Coverage, IndexSet, Site, UnreadableCode, is_infrastructure_file, redirect_to_file};
+use crate::{
+    CodeCache, CodeMap, Coverage, IndexSet, LockSide, Site, UnreadableCode, is_infrastructure_file, redirect_to_file,
+};
 
 const C: &str = r#"
 #include <pthread.h>
@@ -16,6 +18,7 @@ const C: &str = r#"
 pthread_mutex_t mutex;
 _Atomic int counter;
 __attribute__((noinline)) void take_mutex(void) { pthread_mutex_lock(&mutex); puts("taken"); }
+__attribute__((noinline)) void print_with_mutex(void) { take_mutex(); puts("in"); pthread_mutex_unlock(&mutex); puts("out"); }
 __attribute__((noinline)) void count_up(void) { counter++; }
 __attribute__((noinline)) void compactTable(int kind) {
     switch (kind) {
@@ -82,8 +85,24 @@ fn sites_are_instructions_for_objdump_and_never_data() {
             assert!(listing.contains(&format!(" {offset:x}:\t{digits} ")), "{flags}: {offset:x}");
         }
         assert_eq!(names(&map, &map.blocks).iter().filter(|name| **name == "with_data").count(), 1);
-        // The other two are short enough for wrappers, so their calls in `main` count, too.
-        assert_eq!(BTreeSet::from_iter(names(&map, &map.locks)), ["count_up", "main", "take_mutex"].into(), "{flags}");
+        // Those that `main` calls are short enough for wrappers, so their calls count, too.
+        let expected = ["count_up", "main", "print_with_mutex", "take_mutex"];
+        assert_eq!(BTreeSet::from_iter(names(&map, &map.locks)), expected.into(), "{flags}");
+    }
+}
+
+#[test]
+fn the_sides_of_a_lock_are_known_through_stubs_and_wrappers() {
+    use LockSide::{Inside, Outside, Unknown};
+    for flags in FLAGS {
+        let Some(folder) = build(&format!("cc -pie -fPIE -pthread {flags} main.c -o program")) else { return };
+        let map = CodeMap::read(&program(&folder)).unwrap();
+        let sides_in = |name: &str| {
+            let sites = map.locks.iter().filter(|site| map.function_name(**site) == Some(name));
+            Vec::from_iter(sites.map(|site| map.side_of(*site)))
+        };
+        assert_eq!(sides_in("print_with_mutex"), [Outside, Inside, Inside, Outside], "{flags}");
+        assert_eq!(sides_in("count_up"), [Unknown, Unknown], "{flags}");
     }
 }
 

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use nix::unistd::Pid;
-use rashomon_binary::Site;
+use rashomon_binary::{LockSide, Site};
 use rashomon_control::HostId;
 use rashomon_core::{HoldPlace, HoldSites, Preemption, Rng, ThreadClass};
 
@@ -22,13 +22,9 @@ use crate::HoldCause;
 use crate::engine::Supervisor;
 use crate::engine::calls::Call;
 use crate::engine::code::{FileIndex, FileSite};
-use pace::Pace;
+use pace::{Obstruction, Pace};
 use sampler::{Sampler, Visit};
 
-/// A held Python thread keeps the GIL. It only passes it on afterwards if another thread has waited for 5 ms.
-const GIL_SWITCH_US: u64 = 5_500;
-/// The whole process waits for the GIL, so a longer hold only causes timeouts.
-const MAX_GIL_HOLD_US: u64 = 10_000;
 /// If no thread was held during this many responses, the server lacks the chosen class of threads, or runs no code with probes.
 const RESPONSES_BEFORE_FALLBACK: u64 = 20;
 /// The share of the [missed](Visit::Miss) holds that get another place. With all of them, the cost would have no limit.
@@ -58,6 +54,13 @@ enum Place {
     Call(u32),
     /// A method of a lock, and a hash of the Python functions that call it.
     PythonLock(FileSite, u32),
+}
+
+/// A hold inside a critical section mostly makes other threads queue up, so that no request overtakes another one.
+/// Code that reads without the lock needs such holds, though. So the seed leaves them out of half of the dense faults.
+fn avoids_critical_sections(options: &Preemption) -> bool {
+    let is_dense = options.per_response > 0 && options.places.is_empty();
+    is_dense && options.sites == HoldSites::Lock && options.seed.is_multiple_of(2)
 }
 
 impl Preempter {
@@ -187,12 +190,18 @@ impl Supervisor {
             return false;
         }
         let kind = preempter.sites();
+        let avoids_sections = avoids_critical_sections(&preempter.options);
         let file = self.programs.file(site.0);
         let place = match locate(&file.map, kind, site.1) {
             Some((name, index)) => HoldPlace::Function { name: name.into(), index: Some(index) },
             None => HoldPlace::Offset(site.1.offset as u32),
         };
-        self.preempt(id, self.programs.describe(site), Some(place), is_python);
+        let obstruction = match file.map.side_of(site.1) {
+            _ if is_python => Obstruction::Process,
+            LockSide::Outside if avoids_sections => Obstruction::Nobody,
+            _ => Obstruction::Unknown,
+        };
+        self.preempt(id, self.programs.describe(site), Some(place), obstruction);
         true
     }
 
@@ -204,7 +213,7 @@ impl Supervisor {
         let Some(preempter) = self.preempter(call.host) else { return false };
         let aims_at_clock = preempter.sites() == HoldSites::Clock;
         if aims_at_clock && place.is_at_clock {
-            self.preempt(call.thread, place.describe(), None, false);
+            self.preempt(call.thread, place.describe(), None, Obstruction::Unknown);
             return true;
         }
         let Some(hash) = preempter.included_call(place) else { return false };
@@ -218,7 +227,7 @@ impl Supervisor {
             }
             return false;
         }
-        self.preempt(call.thread, place.describe(), Some(HoldPlace::Call(hash)), false);
+        self.preempt(call.thread, place.describe(), Some(HoldPlace::Call(hash)), Obstruction::Unknown);
         true
     }
 
@@ -229,13 +238,12 @@ impl Supervisor {
         is_included && holds.awaited.sites().is_none()
     }
 
-    fn preempt(&mut self, id: Pid, description: String, place: Option<HoldPlace>, has_gil: bool) {
+    fn preempt(&mut self, id: Pid, description: String, place: Option<HoldPlace>, obstruction: Obstruction) {
         let host = self.threads[&id].host;
         let Some(preempter) = self.preempter(host) else { return };
         preempter.held.insert(id);
         preempter.has_held = true;
-        let random_us = preempter.pace.random_duration_us(&mut preempter.rng);
-        let duration_us = if has_gil { MAX_GIL_HOLD_US.min(GIL_SWITCH_US + random_us) } else { random_us };
+        let duration_us = preempter.pace.random_duration_us(obstruction, &mut preempter.rng);
         let cause = HoldCause::Preemption { seed: preempter.options.seed, place };
         let needs_stack = FEW_PLACES.contains(&preempter.options.places.len());
         self.host_mut(host).holds.count += 1;

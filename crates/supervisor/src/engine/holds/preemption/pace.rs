@@ -11,10 +11,23 @@ const SAVED_RESPONSES: usize = 12;
 const MIN_SAVED_HOLDS: usize = 6;
 /// The shortest hold is the longest one, halved this often. Short holds reorder steps, and long ones let whole requests pass.
 const HALVINGS: u64 = 7;
-/// The same if holds are few, or have few places.
+/// The same if holds are few, have few places, or obstruct nobody.
 const HALVINGS_OF_SPARSE_HOLDS: u64 = 4;
 /// The share of the holds at [few places](FEW_PLACES) that last the whole time. A regression test has few requests, and should not depend on luck.
 const FULL_DURATION_PERCENT: u32 = 60;
+/// A held Python thread keeps the GIL. It only passes it on afterwards if another thread has waited for 5 ms.
+const GIL_SWITCH_US: u64 = 5_500;
+/// The whole process waits for the GIL, so a longer hold only causes timeouts.
+const MAX_GIL_HOLD_US: u64 = 10_000;
+
+/// Who probably has to wait for a held thread.
+#[derive(Clone, Copy)]
+pub(super) enum Obstruction {
+    Nobody,
+    Unknown,
+    /// The thread has the GIL.
+    Process,
+}
 
 /// Holds follow the responses, so they can't starve a server: the slower it gets, the fewer it has.
 pub(super) struct Pace {
@@ -64,11 +77,19 @@ impl Pace {
         self.due = self.due.saturating_add(holds).min(self.capacity);
     }
 
-    pub(super) fn random_duration_us(&self, rng: &mut Rng) -> u64 {
+    pub(super) fn random_duration_us(&self, obstruction: Obstruction, rng: &mut Rng) -> u64 {
+        match obstruction {
+            Obstruction::Nobody => self.halved_us(HALVINGS_OF_SPARSE_HOLDS, rng),
+            Obstruction::Unknown => self.halved_us(self.halvings, rng),
+            Obstruction::Process => MAX_GIL_HOLD_US.min(GIL_SWITCH_US + self.halved_us(self.halvings, rng)),
+        }
+    }
+
+    fn halved_us(&self, halvings: u64, rng: &mut Rng) -> u64 {
         if self.has_few_places && rng.chance(FULL_DURATION_PERCENT) {
             return self.max_us.max(1);
         }
-        let limit_us = self.max_us >> rng.between(0, self.halvings - 1);
+        let limit_us = self.max_us >> rng.between(0, halvings - 1);
         rng.between(limit_us / 2, limit_us).max(1)
     }
 }

@@ -1,12 +1,12 @@
 //! The sites in machine code that take part in preemption.
 
 use nix::unistd::Pid;
-use rashomon_binary::Site;
+use rashomon_binary::{LockSide, Site};
 use rashomon_control::{HostId, RunHash};
 use rashomon_core::{HoldSites, Preemption};
 
 use super::python_locks::possible_lock_methods;
-use super::{Place, Preempter};
+use super::{Place, Preempter, avoids_critical_sections};
 use crate::engine::Supervisor;
 use crate::engine::code::{FileSite, ProgramFile};
 use crate::engine::holds::code_places::{sites_at, sites_of};
@@ -56,5 +56,9 @@ fn choose_sites(file: &ProgramFile, options: &Preemption) -> Vec<Site> {
     let all = sites_of(&file.map, options.sites);
     let max_sites = if options.per_response == 0 { MAX_SITES_FOR_SPARSE_HOLDS } else { MAX_SITES_PER_FILE };
     let rank = |site: &Site| RunHash(options.seed.into()).with(&site.offset.to_le_bytes()).0 as usize % all.len();
-    all.iter().copied().filter(|site| rank(site) < max_sites).collect()
+    let mut sites = Vec::from_iter(all.iter().copied().filter(|site| rank(site) < max_sites));
+    if avoids_critical_sections(options) {
+        sites.retain(|site| file.map.side_of(*site) != LockSide::Inside);
+    }
+    sites
 }

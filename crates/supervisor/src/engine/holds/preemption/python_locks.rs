@@ -10,6 +10,7 @@ use rashomon_core::{HoldPlace, Preemption};
 use rashomon_tracee::{Tracee, python_frames};
 
 use super::Place;
+use super::pace::Obstruction;
 use crate::engine::Supervisor;
 use crate::engine::code::FileSite;
 use crate::engine::holds::code_places::name_hash;
@@ -63,7 +64,7 @@ impl Supervisor {
         if !is_included || !preempter.visit(Place::PythonLock(site, name_hash(&name)), true) {
             return false;
         }
-        self.preempt(id, format!("at a lock in {name}"), Some(place), true);
+        self.preempt(id, format!("at a lock in {name}"), Some(place), Obstruction::Process);
         true
     }
 }
