@@ -1,14 +1,12 @@
 //! Decides which part of a log explains the end of its process.
 
-use crate::error_line::{is_exit_notice, last_error, message_of, only_announce_exit};
+use crate::error_line::{INIT_NOTICE, is_exit_notice, last_error, message_of, only_announce_exit};
 use crate::exit::Exit;
 use crate::fingerprint::{self, NativeFrame};
 use crate::normalize::{clean_line, clean_lines};
 use crate::trace::{Trace, find_traces, native_location};
 
 const MAX_REPORT_LINES: usize = 100;
-/// The init of a node with several processes logs such a line after the last output of the one that has ended.
-const INIT_NOTICE: &str = "rashomon: `";
 
 /// Why a process has ended.
 #[derive(Clone, PartialEq, Eq, Debug)]

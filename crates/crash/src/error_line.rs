@@ -9,6 +9,8 @@ use crate::normalize::{normalize, regex};
 
 /// An error that is further from the end of the log is not the reason for the exit.
 const MAX_DISTANCE: usize = 8;
+/// The init of a node with several processes logs such a line after the last output of the one that has ended.
+pub(crate) const INIT_NOTICE: &str = "rashomon: `";
 
 static FATAL: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i)\b(fatal|panic|assert|critical|bug\b)"));
 static ERROR: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i)error|exception|fail|corrupt|cannot|can't"));
@@ -94,6 +96,12 @@ fn letters(line: &str) -> impl Iterator<Item = char> {
 
 /// The normalized line, without the time and the ids that loggers put before the message.
 pub(crate) fn message_of(line: &str) -> String {
+    // The folder of the program differs between machines, but its name tells the processes of a node apart.
+    if let Some(command) = line.strip_prefix(INIT_NOTICE) {
+        let program = command.split(' ').next().unwrap_or_default();
+        let name_start = program.rfind('/').map_or(0, |slash| slash + 1);
+        return normalize(&format!("{INIT_NOTICE}{}", &command[name_start..]));
+    }
     // Loggers differ in the names of their fields.
     let has_other_fields = line.starts_with('{') && !MESSAGE_FIELD.is_match(line);
     let pattern = if has_other_fields { &STRING_FIELD } else { &MESSAGE_FIELD };

@@ -248,3 +248,11 @@ fn the_screen_shows_no_half_word_of_a_long_message() {
     assert!(shown(&format!("{}<filena", "x ".repeat(54))).ends_with("x *"));
     assert_eq!(shown("short message"), "crash: short message");
 }
+
+#[test]
+fn the_end_of_a_second_process_names_its_program_but_not_the_folder() {
+    let cause = |command: &str| Crash::find(&format!("rashomon: `{command}` ended: exit status: 3\n"), Code(3)).cause;
+    assert_eq!(cause("/home/a/indexer /home/a/data"), "exit status 3: rashomon: `indexer _ ended: exit status: _");
+    assert_eq!(cause("/home/a/indexer"), cause("/builds/project/indexer"));
+    assert_ne!(cause("/home/a/indexer"), cause("/home/a/cleaner"));
+}
