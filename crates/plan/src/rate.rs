@@ -62,6 +62,11 @@ impl Rate {
             Self { runs: 0, .. } => {
                 "This plan was edited or never measured, so check that it fails without the fix".into()
             }
+            Self { failed: 0, runs } => {
+                format!(
+                    "When the test was saved, 0 of {runs} variations failed, so check that it fails without the fix"
+                )
+            }
             Self { failed, runs } => format!("When the test was saved, {failed} of {runs} variations failed"),
         };
         format!("the failure did not come back in {}. {measurement}", counted(valid_runs as usize, "valid variation"))
@@ -86,5 +91,13 @@ mod tests {
         assert_eq!(Rate { failed: 3, runs: 3 }.to_string(), "100% (95% confidence: 44% to 100%)");
         assert_eq!(Rate { failed: 0, runs: 10 }.to_string(), "0% (95% confidence: 0% to 28%)");
         assert_eq!(Rate::default().interval(), [0.0, 1.0]);
+    }
+
+    #[test]
+    fn a_pass_is_doubtful_if_no_variation_has_ever_failed() {
+        let is_doubtful = |failed, runs| Rate { failed, runs }.describe_pass(36).contains("check that it fails");
+        assert!(is_doubtful(0, 0));
+        assert!(is_doubtful(0, 3));
+        assert!(!is_doubtful(1, 3));
     }
 }
