@@ -23,6 +23,7 @@ const RESTART_PAUSE: Duration = Duration::from_millis(500);
 const MAX_LOG_BYTES: u64 = 1 << 20;
 /// Standard output is the log of the node.
 const LOG: &str = "/proc/self/fd/1";
+const KEEP_RUNNING: &str = ", but each [[process]] must keep running: use [[init]] or [[setup]] for a step that ends";
 
 /// A process of a node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -94,7 +95,8 @@ impl NodeInit {
                 let name = later.argv.join(" ");
                 if !restart.as_ref().is_some_and(|restart| is_restarted(restart, status, running.log_offset)) {
                     self.final_status = Some(status);
-                    return Ok(format!("`{name}` ended: {status}"));
+                    let advice = if status.success() && processes.len() > 1 { KEEP_RUNNING } else { "" };
+                    return Ok(format!("`{name}` ended: {status}{advice}"));
                 }
                 println!("{} ({status}): {name} ---", RestartRule::LOG_MARK);
                 sleep(RESTART_PAUSE);

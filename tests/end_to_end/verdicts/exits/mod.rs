@@ -328,6 +328,10 @@ fn the_end_of_a_second_process_is_a_crash_unless_it_was_killed() {
         expect_crash(&run);
         run.output.expect_printed(1, &["exit status: 3"]);
 
+        let run = with_end("exit 0").without_faults(environment);
+        expect_crash(&run);
+        assert!(run.read("verdict.json").contains("must keep running"), "{}", run.output);
+
         let run = with_end("kill -9 $$").without_faults(environment);
         run.expect_verdict("unknown", 2);
         assert!(run.read("verdict.json").contains("did not send this signal"), "{}", run.output);
