@@ -5,6 +5,7 @@
 
 use memchr::memmem;
 
+use crate::error_line::INIT_NOTICE;
 use crate::exit::Exit;
 use crate::logged_error::is_programming_error;
 use crate::normalize::normalize;
@@ -56,7 +57,8 @@ impl NativeFrame {
 pub(crate) fn of_exit(exit: Exit, message: &str, frames: &[NativeFrame], constants: &[Vec<u8>]) -> String {
     let message = match frames {
         [_, ..] if !exit.is_deliberate() => String::new(),
-        _ if constants.is_empty() => message.into(),
+        // The constants of our init lack the name of the process that has ended.
+        _ if constants.is_empty() || message.starts_with(INIT_NOTICE) => message.into(),
         _ => literal_words(message, constants),
     };
     let position = frames.first().and_then(NativeFrame::position);

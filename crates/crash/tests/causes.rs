@@ -254,5 +254,10 @@ fn the_end_of_a_second_process_names_its_program_but_not_the_folder() {
     let cause = |command: &str| Crash::find(&format!("rashomon: `{command}` ended: exit status: 3\n"), Code(3)).cause;
     assert_eq!(cause("/home/a/indexer /home/a/data"), "exit status 3: rashomon: `indexer _ ended: exit status: _");
     assert_eq!(cause("/home/a/indexer"), cause("/builds/project/indexer"));
-    assert_ne!(cause("/home/a/indexer"), cause("/home/a/cleaner"));
+    let of = |name: &str| {
+        let crash = Crash::find(&format!("rashomon: `/a/{name}` ended: exit status: 3\n"), Code(3));
+        let crash = crash.with_fingerprint(&[], &[b"rashomon: ended: exit status".to_vec()]);
+        crash.fingerprint.unwrap_or(crash.cause)
+    };
+    assert_ne!(of("indexer"), of("cleaner"));
 }
