@@ -18,6 +18,8 @@ use crate::lock::ZooKeeperLocks;
 use cluster::{Cluster, Pause, READY};
 
 const SHORT: Duration = Duration::from_millis(300);
+/// A client leaves the queue in the last quarter of this time, and the server must sync that.
+const TIME_FOR_BUSY_LOCK: Duration = Duration::from_secs(2);
 
 fn soon() -> Instant {
     Instant::now() + Duration::from_secs(5)
@@ -169,7 +171,7 @@ async fn a_lock_is_exclusive_until_it_is_released_or_its_session_expires() {
     second.open("b-1", soon()).await.unwrap();
     let first_token = first.acquire(&lock, soon()).await.unwrap().unwrap();
     assert!(first.lease_until(&lock).is_some_and(|until| until > Instant::now()));
-    let rejected = second.acquire(&lock, Instant::now() + SHORT).await.unwrap_err();
+    let rejected = second.acquire(&lock, Instant::now() + TIME_FOR_BUSY_LOCK).await.unwrap_err();
     assert!(matches!(rejected, LockError::Rejected(Rejection::Busy, _)), "{rejected}");
     assert_eq!(first.acquire(&lock, soon()).await, Ok(Some(first_token)), "acquired again");
     first.release(&lock, soon()).await.unwrap();
