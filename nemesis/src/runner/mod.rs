@@ -18,7 +18,7 @@ use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::{
     ActiveFault, Confirmation, Effect, Event, Exclusions, Executor, Fault, FaultCommand, FaultEvent, NemesisError,
-    Schedule, Step, StepKind, Summary, Targets,
+    NodeState, Schedule, Step, StepKind, Summary, Targets,
 };
 pub use event_wait::EventPoll;
 use event_wait::{EventWait, next_event};
@@ -318,7 +318,15 @@ impl<'c> Nemesis<'c> {
         if let Some(commands) = commands {
             let objection = self.executor.active(number).and_then(|active| (self.target_check)(active));
             let counter = self.counter(number).await;
-            match self.apply(commands, Err).await {
+            let resumes_nodes = self.shuts_down_paused_node(&commands);
+            if resumes_nodes {
+                self.check_effects().await;
+            }
+            let result = self.apply(commands, Err).await;
+            if resumes_nodes {
+                self.renew_baselines();
+            }
+            match result {
                 Err(error) if may_fail || error.is::<NoEffect>() => {
                     self.executor.observe(number, Effect::Missing(error.to_string()))
                 }
@@ -342,12 +350,23 @@ impl<'c> Nemesis<'c> {
         let result = self.apply(ending.commands.clone(), go_on).await.map_err(|error| error.to_string());
         self.baselines.remove(&number);
         // The commands may have started a node, and paused it again for another fault.
-        self.baselines.values_mut().for_each(|baseline| baseline.since = Instant::now());
+        self.renew_baselines();
         let ended = self.executor.ended(ending, result);
         self.report_faults();
         self.record();
         self.current.send_replace(self.executor.describe());
         ended
+    }
+
+    /// A shutdown resumes a paused node, which may then respond until it has ended.
+    fn shuts_down_paused_node(&self, commands: &[FaultCommand]) -> bool {
+        let paused = self.executor.active_faults().nodes_in(&[NodeState::Paused]);
+        commands.iter().any(|command| matches!(command, FaultCommand::Stop(nodes) if !nodes.is_disjoint(&paused)))
+    }
+
+    /// What clients have seen so far no longer counts for or against the active faults.
+    fn renew_baselines(&mut self) {
+        self.baselines.values_mut().for_each(|baseline| baseline.since = Instant::now());
     }
 
     /// Carries out the commands in order, until one fails and `recover` returns its error.

@@ -10,6 +10,7 @@ use crate::faults::kill::Kill;
 use crate::faults::membership::Membership;
 use crate::faults::partition::{Cut, Partition, Shape};
 use crate::faults::pause::Pause;
+use crate::faults::stop::Stop;
 use crate::{Direction, FaultKind, Grudge, KindSummary, NodeGroup, NodeSelector, ScheduledFault};
 
 #[derive(Default)]
@@ -231,6 +232,45 @@ async fn a_fault_that_another_one_leaves_nothing_to_do_has_not_failed() {
     let kill = || Fault::Kill(Kill(target(&[1])));
     let outcome = run(schedule(vec![(10, 50, kill()), (20, 20, kill())]), RecordingInjector::default(), 60_000).await;
     assert_eq!(outcome.result.unwrap().kinds[&FaultKind::Kill], KindSummary { injected: 2, confirmed: 1, failed: 0 });
+}
+
+/// A server that responds once, at the end of the command that begins with this word.
+struct RespondingInjector {
+    command: &'static str,
+    responded_at: Mutex<Option<Instant>>,
+}
+
+impl FaultInjector for RespondingInjector {
+    fn apply(&self, command: &FaultCommand) -> Result<String, InjectError> {
+        if command.to_string().starts_with(self.command) {
+            *self.responded_at.lock().unwrap() = Some(Instant::now());
+        }
+        Ok(command.to_string())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_node_may_only_respond_during_its_own_shutdown() {
+    let stop = |number| Fault::Stop(Stop(target(&[number])));
+    for (command, second, failed) in
+        [("stop", stop(1), 0), ("stop", stop(2), 1), ("kill", Fault::Kill(Kill(target(&[1]))), 1)]
+    {
+        let plan = schedule(vec![(10, 100, Fault::Pause(Pause(target(&[1])))), (20, 20, second)]);
+        let folder = tempfile::tempdir().unwrap();
+        let recorder = Arc::new(Recorder::create(&folder.path().join("history.jsonl")).unwrap());
+        let server = Arc::new(RespondingInjector { command, responded_at: Mutex::default() });
+        let nemesis = Nemesis::new(plan, 3, Arc::clone(&server) as Arc<dyn FaultInjector>, recorder);
+        let nemesis = nemesis.with_observer(Box::new(move |_, since| {
+            let has_responded = *server.responded_at.lock().unwrap() > Some(since);
+            if has_responded {
+                Effect::Contradicted("it has responded".into())
+            } else {
+                Effect::Observed(String::new())
+            }
+        }));
+        let summary = nemesis.run(|| async { None }, |_, _| EventPoll::new(|| None), std::future::pending()).await;
+        assert_eq!(summary.unwrap().kinds[&FaultKind::Pause].failed, failed, "{command}");
+    }
 }
 
 #[test]
