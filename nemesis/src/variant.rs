@@ -9,9 +9,7 @@ use rashomon_core::{Deck, Rng};
 use serde::{Deserialize, Serialize};
 
 use crate::faults::call::CallSelector;
-use crate::{
-    Fault, FaultGenerator, FaultKind, NodeGroup, NodeSelector, ScheduleOptions, SelectionError, UnknownFaultKind,
-};
+use crate::{Fault, FaultGenerator, FaultKind, NodeGroup, NodeSelector, ScheduleOptions, SelectionError};
 
 /// One way to inject a kind of fault into real servers.
 #[derive(Clone, Copy, Debug)]
@@ -178,7 +176,11 @@ impl FromStr for Variant {
     type Err = SelectionError;
 
     fn from_str(text: &str) -> Result<Self, SelectionError> {
-        let (kind, rest) = text.split_once(':').ok_or_else(|| UnknownFaultKind { name: text.into() })?;
+        let Some((kind, rest)) = text.split_once(':') else {
+            let kind: FaultKind = text.parse()?;
+            let problem = "this is a kind of fault; name a variant, such as disk:full, or leave it out".into();
+            return Err(SelectionError::Variant { variant: kind.to_string(), problem });
+        };
         let (name, value) = rest.split_once('=').map_or((rest, None), |(name, value)| (name, Some(value.into())));
         let variant = Self { value, ..Self::named(kind.parse()?, name) };
         let known = Vec::from_iter(variant.kind.info().variants.iter().map(ToString::to_string)).join(", ");
@@ -291,5 +293,12 @@ mod tests {
         ] {
             assert!(parse(text).unwrap_err().starts_with(expected), "{:?}", parse(text));
         }
+    }
+
+    #[test]
+    fn a_kind_in_place_of_a_variant_is_not_called_unknown() {
+        let error = |text: &str| text.parse::<Variant>().unwrap_err().to_string();
+        assert!(error("kill").starts_with("kill: this is a kind of fault; name a variant"), "{}", error("kill"));
+        assert!(error("meteor").starts_with("unknown fault \"meteor\""), "{}", error("meteor"));
     }
 }
